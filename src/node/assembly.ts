@@ -90,6 +90,7 @@ export function createComponents(
     counters,
     proposalDurations: new Histogram(),
     accepted: new AcceptedRequests(clock),
+    backup: {},
     shutdown: { hasBegun: false },
     fail,
   };
@@ -223,7 +224,7 @@ export async function handOver(components: NodeComponents, options: StopOptions)
     return transfers.wait({ operation: "handover", deadline, regionId, to, isHandover: true });
   }));
   // After the transfer, a slow destination delays no write, and this node acknowledges no more.
-  for (const { backup } of regions.values()) if (backup && !shutdown.hasBegun) await backup.flush();
+  if (!shutdown.hasBegun) await components.backup.agent?.flush();
 }
 
 /** Returns the status of a region, with the node's counters. */
@@ -233,7 +234,7 @@ export function statusOf(components: NodeComponents, region: Region): NodeStatus
   const sessions = region.sessions?.status() ?? NO_SESSIONS;
   const { findings = [], rebuilds = [] } = region.peer.members.repairs ?? {};
   const dispute = findings.find(({ isStopped }) => !isStopped);
-  const backup = region.backup?.status();
+  const backup = components.backup.agent?.status();
   const problem = peer.problem ?? (dispute && disputeProblem(dispute.index, dispute.cause)) ??
     region.snapshotProblem ?? region.stateMachine.problem?.() ??
     clockProblem(components, region) ?? backup?.problem;
@@ -307,10 +308,10 @@ export async function stopComponents(
   Object.assign(components.shutdown, { hasBegun: true, cause: error });
   const now = components.clock.now();
   for (const region of regions.values()) {
-    region.backup?.stop();
     rejectEnded(region.stop(error, now));
     region.feed.stop(error && new StoppedError(false, { cause: error }));
   }
+  components.backup.agent?.stop();
   components.accepted.stop(error);
   components.bootstrap.stop(error);
   components.transfers.stop(error);

@@ -361,9 +361,9 @@ export class Node<Command = Uint8Array, Result = unknown> implements AsyncDispos
 
   /** @internal Starts the continuous backup of the only region. It ends when the node stops. */
   attachBackup(start: (log: CommittedLog) => BackupAgent): void {
-    const { calls, shutdown } = this.#components;
+    const { backup, shutdown } = this.#components;
     if (!shutdown.hasBegun) {
-      calls.region(undefined).backup = start(committedLogOf(this.#components));
+      backup.agent = start(committedLogOf(this.#components));
     }
   }
 

@@ -16,6 +16,7 @@ import { withDirectory } from "../harness/temporary_directory.ts";
 import { until } from "../harness/wait.ts";
 import { withResource } from "../harness/with_resource.ts";
 import { checksumsOf } from "./checksums.ts";
+import { CONTINUOUS } from "./continuous.ts";
 import {
   copyFixture,
   EMBEDDED,
@@ -93,6 +94,21 @@ for (const release of readdirSync(FIXTURES)) {
           await withResource(await open(data, options), async ({ node, command, words }) => {
             await node.propose(command("new"), WAIT);
             assert.deepEqual(await words(), [...SAVED, "new"]);
+          });
+        }),
+    );
+  }
+
+  for (const [name, key] of Object.entries(CONTINUOUS)) {
+    integrationTest(
+      `${release}: the ${name} backup is restored with its log`,
+      () =>
+        withDirectory(async (data) => {
+          const from = { url: join(FIXTURES, release, name), key };
+          await restoreBackup({ from, data, id: 1, voters: [1] });
+          await withResource(await openMemory(data), async ({ node, words }) => {
+            await node.read(WAIT);
+            assert.deepEqual(await words(), ALL);
           });
         }),
     );

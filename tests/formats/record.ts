@@ -16,6 +16,7 @@ import { until } from "../harness/wait.ts";
 import { withDirectory } from "../harness/temporary_directory.ts";
 import { withResource } from "../harness/with_resource.ts";
 import { checksumsOf } from "./checksums.ts";
+import { recordContinuous } from "./continuous.ts";
 import {
   EMBEDDED,
   FIXTURES,
@@ -80,6 +81,8 @@ for (const [name, open] of Object.entries(EMBEDDED)) {
   );
 }
 fs.writeFileSync(join(root, "manifest.json"), JSON.stringify(manifest));
+
+await recordContinuous(root);
 
 const store = join(root, "store");
 await withResource(await openStore(store, COMPACTION), async ({ endpoints, ready }) => {

@@ -3,14 +3,14 @@
  * without `node_modules`.
  */
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { type BuildOptions, buildSync } from "esbuild";
 import { cachedBuild } from "../../scripts/npm/cached_build.ts";
 import { linkPackages } from "../../scripts/npm/consumer.ts";
 import { currentRuntime, findRuntime, runArguments, RUNTIMES } from "../../scripts/npm/runtimes.ts";
-import { readSource } from "../../scripts/project_files.ts";
+import { PROJECT_ROOT, readSource } from "../../scripts/project_files.ts";
 import { reservePorts } from "../harness/reserved_ports.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { type Sandbox, withSandbox } from "../process/support.ts";
@@ -41,6 +41,11 @@ async function main(directory, first, second, admin, peer, client) {
   // Enough for a checkpoint of the log.
   for (let i = 0; i < 12; i++) await add("x".repeat(500000));
   console.log("replicated", (await dbs[1].get("SELECT text FROM notes LIMIT 1")).text);
+  const s3 = { endpoint: "http://" + client, credentials: { accessKeyId: "a", secretAccessKey: "b" } };
+  await openDatabase({ data: directory + "/s3", backup: { url: "s3://bucket", s3 } }).then(
+    (db) => db.node.stop({ handoverMs: 0 }).then(() => console.log("loaded the signer")),
+    (error) => console.log(error.message),
+  );
   const store = await startEtcd({
     ...common,
     data: directory + "/store",
@@ -71,6 +76,7 @@ async function assertRuns(sandbox: Sandbox, program: string, args: string[]): Pr
     ...addresses,
   ]);
   assert.equal(code, 0, stderr);
+  assert.match(stdout, /^loaded the signer$/m);
   assert.match(stdout, /^replicated hello$/m);
   assert.equal(stdout.match(/^etcd_server_has_leader [01]$/gm)?.length, 2, stdout);
 }
@@ -117,5 +123,22 @@ fullTest(
       const { code, stderr } = await sandbox.runProgram(bun.path, args);
       assert.equal(code, 0, stderr);
       await assertRuns(sandbox, executable, []);
+    }),
+);
+
+fullTest(
+  "a bundle builds without aws4fetch, and names it when S3 is used",
+  LONG,
+  () =>
+    withSandbox(async (sandbox) => {
+      // Outside the project, the package cannot be resolved.
+      const [source, outfile] = ["src", "main.cjs"].map((name) => join(sandbox.directory, name));
+      cpSync(join(PROJECT_ROOT, "src"), source, { recursive: true });
+      const contents = `import { openBucket } from "./embed/shipping/s3.ts";
+        openBucket("s3://bucket", { credentials() {} }).catch((error) => console.log(error.message));`;
+      const stdin = { contents, resolveDir: source };
+      assert.deepEqual(buildSync({ stdin, outfile, bundle: true, platform: "node" }).warnings, []);
+      const { stdout, stderr } = await sandbox.runProgram("node", [outfile]);
+      assert.match(stdout, /npm install aws4fetch/, stderr);
     }),
 );

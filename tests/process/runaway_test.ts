@@ -13,6 +13,7 @@ import {
 } from "../../src/api/backup.ts";
 import { openDatabase } from "../../src/api/sqlite.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { flaredb } from "../embed/open/support.ts";
 import { TestProcess } from "../harness/process.ts";
 import { withDirectory } from "../harness/temporary_directory.ts";
 import { integrationTest } from "../harness/tiers.ts";
@@ -55,7 +56,9 @@ integrationTest(
         recoverCluster([inspectSurvivor(`${root}/old/2`)], data, { toIndex });
       await assert.rejects(recover(Number(index) - 2), /already includes/);
       await assert.rejects(recover(10_000), /its log ends/);
-      await recover(Number(index) - 1);
+      const command = ["recover", `${root}/old/2`, `--to-index=${Number(index) - 1}`];
+      assert.match((await flaredb(...command)).text, new RegExp(`Discarded: .* index ${index} to`));
+      assert.equal((await flaredb(...command, "--data-dir", data, "--yes")).code, 0);
       const members = { 1: "127.0.0.1:1", 2: "127.0.0.1:2", 3: "127.0.0.1:3" };
       const transport = () => new MemoryNetwork().transport(2);
       const { node } = await openDatabase({ id: 2, cluster: "runaway", data, members, transport });

@@ -23,7 +23,7 @@ function runCi(sandbox: Sandbox, seconds: number, args: string[], branches = "")
     execFileSync("git", args, { cwd: repository, stdio: "pipe" });
   }
   mkdirSync(programs);
-  for (const name of ["npx", "npm", "etcdctl", "strace", "chromium", "wine", "apt-get"]) {
+  for (const name of ["npx", "npm", "etcdctl", "strace", "chromium", "wine", "minio", "apt-get"]) {
     const script = `#!/bin/sh\ncase "$*" in ${branches} esac\n${PASS}\n`;
     writeFileSync(join(programs, name), script, { mode: 0o755 });
   }

@@ -53,7 +53,7 @@ const STEPS = {
   save: () => withDatabase("data", (db) => saveBackup(db.node, "backup")),
   exportBackup: () => exportDatabase({ from: "backup", file: "output" }),
   async restore() {
-    await restoreBackup({ file: "backup", data: "output", id: 1, voters: [1] });
+    await restoreBackup({ from: "backup", data: "output", id: 1, voters: [1] });
     await withDatabase("output");
   },
 };

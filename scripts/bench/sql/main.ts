@@ -48,6 +48,7 @@ const LOAD_NAMES = Object.keys(LOADS) as LoadName[];
 
 const options = comparisonTask("bench sql", 3)
   .option("--only <list>", "loads to run", subset(LOAD_NAMES), LOAD_NAMES)
+  .option("--backup", "compare with a continuous backup to a directory; use one runtime")
   .parse().opts();
 const parent = temporaryDirectory(options.directory);
 
@@ -68,10 +69,13 @@ async function measure(members: readonly JsonProcess[]): Promise<Round> {
   return round;
 }
 
-const contenders = findBuilds(options.runtime, options.baseline).map((build) => ({
-  name: build.runtime.title,
-  isReference: false,
-  measure: () => withMembers(memberCommand(build, options.runtimeFlags, MEMBER), parent, measure),
-}));
+const contenders = findBuilds(options.runtime, options.baseline).flatMap((build) => {
+  const command = memberCommand(build, options.runtimeFlags, MEMBER);
+  return (options.backup ? ["plain", "backup"] : ["plain"]).map((mode) => ({
+    name: build.runtime.title + (mode === "backup" ? " with a backup" : ""),
+    isReference: options.backup === true && mode === "plain",
+    measure: () => withMembers([...command, mode], parent, measure),
+  }));
+});
 const results = await compare(contenders, options.rounds);
 console.log(`${describeRun(results, options.directory)}\n\n${tables(results)}`);

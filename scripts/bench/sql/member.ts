@@ -1,7 +1,7 @@
 /**
- * One member of the SQL benchmark: `member.ts CHECKOUT ID DIRECTORY ADDRESS...`. It runs each load
+ * One member of the SQL benchmark: `member.ts CHECKOUT MODE ID DIRECTORY ADDRESS...`. It runs each load
  * that it reads from standard input. It answers the request `null` with whether it leads, and
- * `"attempts"` with the most attempts of a transaction in the last load.
+ * `"attempts"` with the most attempts of a transaction in the last load. `MODE` is `plain` or `backup`.
  *
  * @module
  */
@@ -37,12 +37,13 @@ const orders = sqliteTable("orders", {
   note: text(),
 });
 
-const [checkout, id, data, ...addresses] = process.argv.slice(2);
+const [checkout, mode, id, data, ...addresses] = process.argv.slice(2);
 const load = (name: string) => import(pathToFileURL(join(checkout, "src/api", name)).href);
 const { openDatabase }: typeof sqliteApi = await load("sqlite.ts");
 const { drizzle }: typeof drizzleApi = await load("drizzle.ts");
 const members = Object.fromEntries(addresses.map((address, at) => [at + 1, address]));
-const db = await openDatabase({ id: Number(id), cluster: "bench", data, members });
+const backup = mode === "backup" && { backup: join(data, "..", "backup") };
+const db = await openDatabase({ id: Number(id), cluster: "bench", data, members, ...backup });
 await db.migrate([SCHEMA]);
 const orm = drizzle(db, { schema: { stock, orders } });
 
@@ -94,7 +95,11 @@ async function respond(request: Load & { ms: number } | "attempts" | null): Prom
   if (request === null) return db.node.status().role === "leader";
   if (request === "attempts") return attemptsMax;
   [attemptsMax, note] = [0, "x".repeat(request.bytes)];
-  return await runClosedLoop(request, OPERATIONS[request.operation]);
+  const result = await runClosedLoop(request, OPERATIONS[request.operation]);
+  // A backup that fails costs nothing, and would look fast.
+  const { problem, gaps } = db.node.status().backup ?? {};
+  if (problem || gaps) throw new Error(problem ?? "the backup has a gap");
+  return result;
 }
 
 for await (const line of createInterface(process.stdin)) {

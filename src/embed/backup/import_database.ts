@@ -76,7 +76,7 @@ export async function importDatabase(options: ImportOptions): Promise<ImportedDa
   // SQLite would apply another database's leftover WAL or journal to the new file.
   requireAbsent(data, ["", "-wal", "-journal"].map((suffix) => DATABASE_FILE + suffix));
   let sha256 = "";
-  await restoreWith({ file: from, data, id, cluster, voters, signal }, {
+  await restoreWith({ from, data, id, cluster, voters, signal }, {
     importer: {
       machine: { format: "sqlite", path: DATABASE_FILE },
       write: async (directory, index) =>

@@ -49,6 +49,8 @@ export interface NodeContext extends Omit<CheckedNodeOptions, "regions"> {
   /** Seconds from a local proposal until its entry is applied here. */
   readonly proposalDurations: Histogram;
   readonly accepted: AcceptedRequests;
+  /** The continuous backup of the only region, once it is attached. */
+  readonly backup: { agent?: BackupAgent };
   /** Once shutdown has begun, the node sends, accepts and retries nothing. */
   readonly shutdown: { hasBegun: boolean; cause?: RaftError };
   /** Stops the node with a fatal error. */

@@ -14,7 +14,7 @@ import {
 } from "../../raft/mod.ts";
 import type { Repairs } from "../../base/members.ts";
 import type { RaftStorage } from "../../storage/contract.ts";
-import type { BackupAgent } from "../contract/backup_agent.ts";
+import type { LogHold } from "../contract/backup_agent.ts";
 import type { Clock } from "../contract/clock.ts";
 import type { CheckedCompaction } from "../log_compaction/policy.ts";
 import { Compactor } from "../log_compaction/compactor.ts";
@@ -92,8 +92,6 @@ export class Region implements ReceivingRegion, SendingRegion {
   readonly retention: SnapshotRetention | undefined;
   /** Number of snapshot installations that have been started. */
   installs = 0;
-  /** The continuous backup, if there is one. */
-  backup: BackupAgent | undefined;
   readonly snapshotFailures: SnapshotFailures;
   readonly receiveFailures: SnapshotFailures;
   /** Compares the current state with the other members'. Replaced together with the state. */
@@ -465,7 +463,7 @@ export class Region implements ReceivingRegion, SendingRegion {
    * @param now Monotonic time in milliseconds.
    * @param outgoingIndex See `Compactor.tick`.
    */
-  tick(now: number, outgoingIndex: number): void {
+  tick(now: number, outgoingIndex: number, hold?: LogHold): void {
     this.inbox.push({ type: "tick" });
     const term = this.peer.state === "leader" ? this.peer.term : 0;
     const session = this.sessions?.tick(now, term);
@@ -474,7 +472,7 @@ export class Region implements ReceivingRegion, SendingRegion {
     try {
       if (this.retention !== undefined) this.retention.tick();
       else this.#dropObsoleteSnapshot();
-      const index = this.#compactor.tick(outgoingIndex, this.backup?.hold());
+      const index = this.#compactor.tick(outgoingIndex, hold);
       // Only its complete log shows that a region is new. After a compaction, commands could be
       // accepted before its first version is recorded.
       if (index !== undefined && !this.peer.awaitsVersion) void this.#compact(index);

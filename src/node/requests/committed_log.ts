@@ -8,31 +8,35 @@ import { NO_PEER } from "../../raft/mod.ts";
 import type { CommittedLog } from "../contract/backup_agent.ts";
 import { type BackupDeps, streamBackup } from "./backup_stream.ts";
 
-/** Returns the view. Its `state` and `entries` throw `StoppedError` once the node has stopped. */
+/** Returns the view. Its methods throw `StoppedError` once the node has stopped. */
 export function committedLogOf(deps: BackupDeps): CommittedLog {
   const { clock, logger, calls, bootstrap } = deps;
-  const { peer, describeBackup } = calls.region(undefined);
-  const state = () => ({
-    firstIndex: calls.region(undefined).firstIndex,
-    leaderTerm: peer.establishedTerm,
-    hasLeader: peer.leader !== NO_PEER,
-    lastApplied: peer.lastApplied,
-    commitIndex: peer.commitIndex,
-    members: peer.members,
-  });
+  // Bootstrap replaces the region, so it must not be cached.
+  const region = () => calls.region(undefined);
+  const state = () => {
+    const { peer, firstIndex } = region();
+    return {
+      firstIndex,
+      leaderTerm: peer.establishedTerm,
+      hasLeader: peer.leader !== NO_PEER,
+      lastApplied: peer.lastApplied,
+      commitIndex: peer.commitIndex,
+      members: peer.members,
+    };
+  };
   return {
     clock,
     logger,
     state,
-    wallMs: () => Math.floor(peer.wallMs()),
+    wallMs: () => Math.floor(region().peer.wallMs()),
     identity() {
-      const { clusterId, fingerprint = "" } = describeBackup();
+      const { clusterId, fingerprint = "" } = region().describeBackup();
       return { clusterId, fingerprint, isRestored: bootstrap.report.origin !== "" };
     },
     entries(index, bytesMax) {
       const { firstIndex, lastApplied } = state();
       if (index < firstIndex || index > lastApplied) return [];
-      const entries = peer.logEntries(index, bytesMax);
+      const entries = region().peer.logEntries(index, bytesMax);
       return entries.at(0)?.index === index ? entries.slice(0, lastApplied - index + 1) : [];
     },
     barrier: () => calls.read({}),

@@ -173,7 +173,7 @@ export class Scheduler implements LivenessListener {
       if (liveness !== undefined && (this.#idles(region, now) || !this.#holdsSlot(region))) {
         continue;
       }
-      region.tick(now, sender.lowestIndex(region.regionId));
+      region.tick(now, sender.lowestIndex(region.regionId), this.#deps.backup.agent?.hold());
       monitor.tick(region);
     }
     this.#startElections();

@@ -14,7 +14,6 @@ import { withDirectory } from "../../harness/temporary_directory.ts";
 import { integrationTest } from "../../harness/tiers.ts";
 import { until } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
-import { withSingleServer } from "../../server/assembly/single_server.ts";
 import { flaredb } from "../open/support.ts";
 
 const WAIT = { timeoutMs: 120_000 };
@@ -81,7 +80,6 @@ integrationTest(
       const source = [url, "--backup-key-file", keyFile];
       assert.match((await flaredb("snapshot", "list", url)).text, /is encrypted with the key/);
       const listing = await succeeds("snapshot", "list", ...source, "--around", "latest");
-      console.log(listing);
       assert.match(listing, /VALUES \(\?1?\) -- "a"\n.*-- "b"\n/);
       const index = Number(/^(\d+) .*DELETE FROM items/m.exec(listing)![1]) - 1;
       assert.match(await succeeds("snapshot", "verify", ...source), /restored and checked/);
@@ -91,7 +89,6 @@ integrationTest(
         new RegExp(`index ${index}\n`),
       );
       const text = await succeeds("snapshot", "restore", ...target, "--data-dir", data, "--name=1");
-      console.log(text);
       assert.match(text, new RegExp(`up to and including index ${index} `));
       assert.match(text, /replaying .*: 100 %/);
 
@@ -102,12 +99,10 @@ integrationTest(
         await shipped(db.node, from);
       });
       await withDatabase({ data }, (db) => db.run("INSERT INTO items VALUES ('unshipped')"));
-      const last = (await new DirectoryDestination(url).list("", {})).findLast((it) =>
-        /log/.test(it)
-      );
+      const { history } = (await listBackup({ from })).ranges[1];
+      const last = (await new DirectoryDestination(url).list(`${history}/log/`, {})).at(-1);
       truncateSync(join(url, last!), 100);
       const failed = await flaredb("snapshot", "verify", ...source);
-      console.log(failed.text);
       assert.deepEqual([failed.code, /is truncated/.test(failed.text)], [1, true]);
       const member = { data: copy, id: 1, voters: [1] };
       await assert.rejects(restoreBackup({ from, ...member }), { code: "LOG_UNUSABLE" });
@@ -140,11 +135,17 @@ integrationTest(
         }
       });
       const { text } = await list();
-      console.log(text);
       assert.doesNotMatch(text, /secret/);
-      const [, index] = /^(\d+) .* delete\w* "a"\.\."b"/m.exec(text) ?? assert.fail(text);
+      const [, index] = /^(\d+) .* delete-range "a"\.\."b"/m.exec(text) ?? assert.fail(text);
       assert.match(await succeeds("snapshot", "verify", url), /restored and checked/);
       await succeeds("snapshot", "restore", url, "--data-dir", copy, `--to-index=${+index - 1}`);
-      assert.equal((await withSingleServer(1, copy, (client) => client.get("a"))).count, 1);
+      await withResource(
+        await startEtcd({ data: copy, ...listens }),
+        async ({ endpoints, ready }) => {
+          await ready;
+          const client = new EtcdClient({ endpoints, ...WAIT });
+          assert.equal((await client.get("a").finally(() => client.close())).count, 1);
+        },
+      );
     }),
 );

@@ -244,7 +244,10 @@ test("only a restored cluster of the same name may use a destination again", asy
     await it.assertRestoresAll();
     assert.equal((await it.restore({}, "1")).texts.length, 2);
     await passDays(it, 2);
-    assert.deepEqual(it.destination.names("000001-9"), []);
+    assert.deepEqual(
+      it.destination.names("").filter((name) => /(^|histories.)000001-/.test(name)),
+      [],
+    );
     await assert.rejects(it.restore({}, "1"), /no single history/);
   });
 });

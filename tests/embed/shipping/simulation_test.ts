@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { chooseHistory, listHistories, rangesOf } from "../../../src/embed/shipping/mod.ts";
-import { Random } from "../../../src/sim/world/random.ts";
+import { RandomStream } from "../../../src/sim/world/random.ts";
 import { command } from "../../harness/list_machine.ts";
 import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { outage, type Shipping, SHORT_LOG, withShipping } from "./support.ts";
@@ -15,24 +15,24 @@ const [FIRST, LAST = FIRST] = (process.env.FLAREDB_SHIPPING_SEEDS ?? "2-13").spl
 
 /** Returns the requests that the destination received, with their times. */
 async function simulate(seed: number): Promise<string[]> {
-  const random = new Random(seed);
+  const random = new RandomStream(seed, 0);
   const trace: string[] = [];
   // A third of the runs exceed the byte limit, and another third expire objects.
   const settings = [{ logBytesMax: 1_000 }, {}, { retentionMs: 8_000 }][seed % 3];
   await withShipping({ node: SHORT_LOG, settings }, async (it) => {
     const { cluster, destination } = it;
     await it.shipped();
-    let failureRate = 0;
+    let failuresPerMille = 0;
     destination.fault = async (step, name) => {
       trace.push(`${cluster.clock.now()} ${step} ${name.replace(/-\w{8}-\w{16}/, "")}`);
-      if (random.chance(0.05)) {
+      if (random.hits(50)) {
         await new Promise<void>((done) => cluster.clock.after(1 + random.below(4_000), done));
       }
-      if (random.chance(failureRate)) outage();
+      if (random.hits(failuresPerMille)) outage();
     };
     const restores = [];
     for (let step = 0; step < STEPS; step++) {
-      if (random.chance(0.1)) failureRate = random.pick([0, 0, 0.1, 1]);
+      if (random.hits(100)) failuresPerMille = random.pick([0, 0, 100, 1_000]);
       await disturb(it, random);
       for (const [id, node] of cluster.nodes) {
         for (let left = random.below(4); left > 0; left--) {
@@ -67,15 +67,15 @@ async function simulate(seed: number): Promise<string[]> {
   return trace;
 }
 
-async function disturb(it: Shipping, random: Random): Promise<void> {
+async function disturb(it: Shipping, random: RandomStream): Promise<void> {
   const { cluster } = it;
   const id = 1 + random.below(3);
   if (!cluster.nodes.has(id)) {
-    if (random.chance(0.4)) await it.start(id);
-  } else if (random.chance(0.06)) await cluster.crash(id);
-  else if (random.chance(0.05)) cluster.isolate(id);
-  else if (random.chance(0.12)) cluster.network.heal();
-  else if (random.chance(0.1)) cluster.node(id).transferLeader(id).catch(() => {});
+    if (random.hits(400)) await it.start(id);
+  } else if (random.hits(60)) await cluster.crash(id);
+  else if (random.hits(50)) cluster.isolate(id);
+  else if (random.hits(120)) cluster.network.heal();
+  else if (random.hits(100)) cluster.node(id).transferLeader(id).catch(() => {});
 }
 
 /** Restores as if all disks were lost now. After a gap, the error must name a restorable point. */

@@ -12,10 +12,11 @@ import { failureOf } from "../common/errors.ts";
 import { byteSize } from "../common/format.ts";
 import { progressPrinter } from "../common/progress.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { addSourceOptions, backupSourceOf } from "./backup_source.ts";
 
 /** Defines `flaredb export`. */
 export function defineExport(command: Command, terminal: Terminal): void {
-  addCallOptions(command)
+  addSourceOptions(addCallOptions(command))
     .description(
       "Write a SQL database as a file that any SQLite program can open. The source is a backup " +
         "or, without --from, the admin port of the first available endpoint.",
@@ -37,13 +38,15 @@ export function defineExport(command: Command, terminal: Terminal): void {
           from,
           file,
           regionId: flags.region,
+          toIndex: flags.toIndex,
+          toTimeMs: flags.toTime,
           compatibleBuilds: flags.compatibleBuilds?.split(","),
           onProgress: progressPrinter(terminal),
           signal: terminal.signal,
         });
       const exporting = flags.from === undefined
         ? withClient(flags, terminal, exportFrom)
-        : exportFrom(flags.from);
+        : exportFrom(backupSourceOf(flags.from, flags));
       const { bytes, index } = await exporting.catch((error) => {
         throw failureOf("cannot export", error);
       });
