@@ -7,6 +7,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openDatabase } from "../../src/api/sqlite.ts";
+import type { Group } from "../../src/embed/sqlite_machine/mod.ts";
 
 const db = (await openDatabase(JSON.parse(process.argv[2]))).with({ timeoutMs: Infinity });
 const print = (kind: string, value: unknown) => console.log(`${kind} ${JSON.stringify(value)}`);
@@ -29,14 +30,12 @@ async function write(): Promise<void> {
   }
 }
 
-// Records the number of rows at each index, independently of the backup.
+// Records the last row of each index, independently of the backup.
 void (async () => {
-  for (;;) {
-    const count = async () => (await db.get<{ n: number }>("SELECT count(*) AS n FROM items"))!.n;
-    const before = await count();
-    const { index } = await db.node.read({ timeoutMs: Infinity });
-    if (await count() === before) print("point", { index, count: before });
-    await sleep(20);
+  for await (const change of db.node.changes()) {
+    if (change.type !== "command") continue;
+    const token = (change.command as Group).at(-1)!.statements.at(0)?.args.at(0);
+    if (token !== undefined) print("point", { index: change.index, token });
   }
 })();
 

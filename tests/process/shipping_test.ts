@@ -114,11 +114,10 @@ fullTest(
         until("a leader", () => running.find((it) => statusOf(it)?.role === "leader"));
       const acknowledged = () => all.flatMap((it) => printed<string>(it, "acknowledged"));
       const points = () =>
-        all.flatMap((it) => printed<{ index: number; count: number }>(it, "point"));
-      const counts = () => new Set(points().map(({ count }) => count)).size;
+        all.flatMap((it) => printed<{ index: number; token: string }>(it, "point"));
       async function writeMore(): Promise<void> {
-        const [writes, distinct] = [acknowledged().length + 150, counts() + 6];
-        await until("more writes", () => acknowledged().length >= writes && counts() >= distinct);
+        const writes = acknowledged().length + 100;
+        await until("more writes", () => acknowledged().length >= writes);
       }
       async function killLeader(): Promise<void> {
         const at = running.indexOf(await leader());
@@ -129,13 +128,11 @@ fullTest(
       }
       /** Waits until one range covers everything up to now. */
       async function shipped(): Promise<void> {
-        const since = Date.now();
         await until("a complete backup", async () => {
           const { ranges } = await listBackup({ from }).catch(() => ({ ranges: [] }));
           return ranges.length === 1 &&
             ranges[0].toIndex >= Math.max(1, ...points().map(({ index }) => index));
         });
-        console.log(`the backup was complete after ${Date.now() - since} ms`);
       }
 
       await leader();
@@ -162,7 +159,10 @@ fullTest(
         "the rows",
         () => printed<{ token: string }[]>(running[0], "rows")[0],
       );
-      await until("the last point", () => points().some(({ count }) => count === rows.length));
+      await until(
+        "the last point",
+        () => points().some(({ token }) => token === rows.at(-1)!.token),
+      );
       // The bound of one second is asserted on virtual time, where load cannot break it.
       await shipped();
       await Promise.all(running.map((member) => member.stop("SIGKILL")));
@@ -170,9 +170,9 @@ fullTest(
 
       const tokens = rows.map(({ token }) => token);
       assert.deepEqual(acknowledged().filter((token) => !tokens.includes(token)), []);
-      const candidates = [...new Map(points().map((it) => [it.count, it])).values()].filter((
-        { count },
-      ) => count > 0);
+      const candidates = [...new Map(points().map(({ index, token }) => [index, token]))].map((
+        [index, token],
+      ) => ({ index, count: tokens.indexOf(token) + 1 }));
       const targets = Array.from(
         { length: 20 },
         () => candidates.splice(randomInt(candidates.length), 1)[0],

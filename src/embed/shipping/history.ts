@@ -22,7 +22,7 @@ export interface Archive {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What the name of a full backup says. */
+/** A full backup, as its name describes it. */
 export interface Full {
   readonly name: string;
   readonly index: number;
@@ -40,7 +40,7 @@ export interface FullHeader {
   readonly keyId: string;
 }
 
-/** What the name of a segment says. It holds the entries in `(after, index]`. */
+/** A segment, as its name describes it. It holds the entries in `(after, index]`. */
 export interface Segment {
   readonly name: string;
   readonly after: number;

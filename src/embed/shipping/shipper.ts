@@ -181,7 +181,7 @@ export class Shipper implements BackupAgent {
     this.#completeMs = head.completeMs;
   }
 
-  /** Starts the shipped log anew at the leader's applied index, with an empty segment. */
+  /** Restarts the shipped log at the leader's applied index, with an empty segment. */
   async #skipToEnd(found: Survey): Promise<void> {
     const { lastApplied, leaderTerm, members: { upgrades, removedNames } } = this.#log.state();
     const end = positionAt(this.#log, lastApplied, leaderTerm);

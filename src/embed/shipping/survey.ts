@@ -20,7 +20,7 @@ import { contradicts, fillGaps } from "./log_copy.ts";
 import { newestHeader } from "./reader.ts";
 import type { Position } from "./segment.ts";
 
-/** What a history holds. The shipper updates it as it writes. */
+/** The contents of a history. The shipper updates it as it writes. */
 export interface Survey {
   readonly history: History;
   head: Head | undefined;

@@ -14,6 +14,7 @@ import type { Describe, MemberNames } from "../common/member_names.ts";
 import type { PeerDirectory } from "../common/peer_directory.ts";
 import type { Notifier } from "../common/notifier.ts";
 import type { TimedCall, Waiters } from "../common/waiters.ts";
+import type { BackupAgent } from "../contract/backup_agent.ts";
 import type { NodeOptions } from "../contract/options.ts";
 import type { NodeCounters } from "../contract/status.ts";
 import type { NodeMembers } from "./node_members.ts";

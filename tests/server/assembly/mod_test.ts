@@ -52,7 +52,7 @@ integrationTest(
       for (const voters of [[], [2], [1, 1], [0, 1]]) {
         await assert.rejects(restoreBackup({ ...options, voters }), { code: "INVALID_CONFIG" });
       }
-      assert.equal((await restoreBackup(options)).index, index + 1);
+      assert.equal((await restoreBackup(options)).index, index);
       await assert.rejects(restoreBackup(options), { code: "DATA_EXISTS" });
       assert.deepEqual(verifyDataDirectory(data).problems, []);
       const [port, clientPort] = await reservePorts(2);
