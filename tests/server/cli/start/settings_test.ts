@@ -303,3 +303,20 @@ test("an unknown key in a transport security section is an error", async () => {
     await assert.rejects(reading, /alowed-cn in .* is an unknown key/);
   }
 });
+
+test("the backup flags make one option, and need a destination and a valid key", () =>
+  withDirectory(async (directory) => {
+    const [path, key] = [join(directory, "key"), ["a".repeat(64), "b".repeat(64)]];
+    const flags = `--backup-key-file=${path} --backup-retention=1h --backup-max-log-bytes=9`;
+    writeFileSync(path, `${key.join("\n")}\n`);
+    const { options } = await read(`--backup=s3://b ${flags}`);
+    assert.deepEqual(options.backup, {
+      url: "s3://b",
+      key,
+      retentionMs: 3_600_000,
+      logBytesMax: 9,
+    });
+    await assert.rejects(read(flags), /add --backup/);
+    writeFileSync(path, "");
+    await assert.rejects(read(`--backup=b ${flags}`), /64 hexadecimal digits/);
+  }));
