@@ -391,7 +391,7 @@ integrationTest(
     create("CREATE TABLE t AS SELECT randomblob(18000000)");
     await importDatabase({ from, data });
     await saveBackup((await start()).node, path("backup"));
-    await restoreBackup({ file: path("backup"), data: path("restored"), id: 1, voters: [1] });
+    await restoreBackup({ from: path("backup"), data: path("restored"), id: 1, voters: [1] });
     const { node } = await start({ data: path("restored") });
     const phases = new Set<string>();
     await exportDatabase({
