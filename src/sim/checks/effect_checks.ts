@@ -140,11 +140,15 @@ function inspectMessage(replica: Replica, message: Message): void {
 const TIME_ERROR_MS_MAX = 600_000;
 
 /** Checks the time that a leader has recorded. A sole voter has no other clock to compare with. */
-function checkTime({ name, peer, world }: Replica, { term, context }: RaftLogEntry): void {
+function checkTime({ name, peer, world, oracle }: Replica, { term, context }: RaftLogEntry): void {
   const aheadMs = timeOf(context) - world.now / 1_000;
   if (aheadMs <= TIME_ERROR_MS_MAX || term !== peer!.term) return;
   const { voters, votersOutgoing } = peer!.status();
-  if (voters.length === 1 || votersOutgoing.length === 1) return;
+  if (voters.length === 1 || votersOutgoing.length === 1) {
+    oracle.soleVoterAheadMs = Math.max(oracle.soleVoterAheadMs, aheadMs);
+  }
+  // Of two clocks that disagree, the one that continues the log's time wins, even if it is wrong.
+  if (aheadMs <= oracle.soleVoterAheadMs + TIME_ERROR_MS_MAX) return;
   violated("command-time", `leader ${name} recorded a time that is ${aheadMs} ms ahead`);
 }
 

@@ -46,6 +46,8 @@ export interface Attempt {
 
 /** Records a region's global history and checks Raft's safety properties against it. */
 export class RegionOracle {
+  /** How far ahead a sole voter with a wrong clock has set the log's time, in milliseconds. */
+  soleVoterAheadMs = 0;
   /** Set once divergence is injected. */
   divergence: DivergenceOracle | undefined;
   /** Set if the members have names. */
