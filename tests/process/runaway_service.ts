@@ -42,7 +42,9 @@ const insert = (value: number) => db.run("INSERT INTO t VALUES (?)", value);
 if (mode === "write") {
   await db.migrate(["CREATE TABLE t (a)"]);
   await insert(1);
-  await Promise.all([insert(2), db.run(RUNAWAY, "secret"), insert(3)]);
+  await insert(2);
+  // Concurrent writes share an entry, and are discarded together.
+  await Promise.all([db.run(RUNAWAY, "secret"), insert(3)]);
 }
 await insert(4);
 for (const member of all) {

@@ -46,7 +46,7 @@ integrationTest(
       await run(`${root}/old`, "write");
       const output = await run(`${root}/old`, "restart");
       const [, index, sql] = [...output.matchAll(/^node 2: reapplying entry (\d+) (.*)/gm)].at(-1)!;
-      assert.equal(sql, '"UPDATE t SET a = ?"');
+      assert.equal(sql, '"UPDATE t SET a = ?; INSERT INTO t VALUES (?)"');
       assert.doesNotMatch(output, /secret|repeatedly/);
       const blamed = `2: this member has repeatedly stopped while applying entry ${index} ${sql}`;
       assert.ok((await run(`${root}/old`, "restart")).includes(blamed));
