@@ -150,6 +150,8 @@ export class ManualCluster implements AsyncDisposable {
   batches: { from: number; to: number; batch: readonly RegionMessage[] }[] = [];
   /** One-way message delay on the manual clock. */
   delayMs = 0;
+  /** Returns the delay of each message instead, if it is set. */
+  delayOf: ((from: number, item: RegionMessage) => number) | undefined;
   /** The link status that the transports report. */
   linkStatus: (from: number, to: number) => LinkStatus | undefined = () => undefined;
   readonly logger = new RecordingLogger();
@@ -344,8 +346,11 @@ export class ManualCluster implements AsyncDisposable {
     const send = transport.send.bind(transport);
     transport.send = (to, batch) => {
       this.batches.push({ from: nodeId, to, batch });
-      if (this.delayMs === 0) send(to, batch);
-      else this.clock.after(this.delayMs, () => send(to, batch));
+      const delays = Map.groupBy(batch, (item) => this.delayOf?.(nodeId, item) ?? this.delayMs);
+      for (const [delayMs, items] of delays) {
+        if (delayMs === 0) send(to, items);
+        else this.clock.after(delayMs, () => send(to, items));
+      }
     };
     return transport;
   }

@@ -2,11 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TRIALS_MAX } from "../../src/node/scheduling/trial_slots.ts";
 import { ConfigError } from "../../src/raft/mod.ts";
 import { laneOf } from "../../src/transport/mod.ts";
 import { messageWireSize } from "../../src/transport/wire/mod.ts";
 import { command } from "../harness/list_machine.ts";
 import { type ClusterOptions, ManualCluster } from "../harness/manual_cluster.ts";
+import { fullTest } from "../harness/tiers.ts";
 import { withResource } from "../harness/with_resource.ts";
 import { Gate, gated } from "./support/gated_storage.ts";
 
@@ -248,3 +250,38 @@ test(
     await takesOver();
   }),
 );
+
+for (const quiesce of [false, true]) {
+  fullTest(
+    `the probes of many regions do not flood a slow link (quiesce: ${quiesce})`,
+    async () => {
+      const regionIds = Array.from({ length: 5 * TRIALS_MAX }, (_, at) => at + 1);
+      await withResource(
+        await ManualCluster.open({ regionIds, node: { quiesce } }),
+        async (cluster) => {
+          const leads = (nodeIds: number[]) => () =>
+            regionIds.every((id) =>
+              nodeIds.some((it) => cluster.node(it).status(id).role === "leader")
+            );
+          await cluster.until("leaders", leads([1, 2, 3]));
+          await cluster.crash(3);
+          await cluster.until("new leaders", leads([1, 2]));
+          // Each node's bulk lane sends 2 Mbit/s.
+          const idleAt = [0, 0, 0, 0];
+          let worstMs = 0;
+          cluster.delayOf = (fromNodeId, item) => {
+            if (laneOf(item) === "control") return 0;
+            const now = cluster.clock.now();
+            idleAt[fromNodeId] = Math.max(idleAt[fromNodeId], now) +
+              messageWireSize(item.message) / 250;
+            worstMs = Math.max(worstMs, idleAt[fromNodeId] - now);
+            return Math.ceil(idleAt[fromNodeId] - now);
+          };
+          await cluster.start(3, PREFERRED);
+          await cluster.until("the transfers", () => worstMs > 600 || leads([3])());
+          assert.ok(worstMs <= 600, `entries waited for ${worstMs} ms`);
+        },
+      );
+    },
+  );
+}

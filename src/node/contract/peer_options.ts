@@ -92,6 +92,11 @@ export interface PeerOptions extends
    */
   readonly relaysProbes?: (peerId: PeerId) => boolean;
   /**
+   * Returns whether this peer, as leader, may now test a member that has a higher priority.
+   * @default () => true
+   */
+  readonly hasTrialSlot?: () => boolean;
+  /**
    * Returns the time that this peer, as leader, records in entries, in Unix milliseconds.
    * @default () => 0
    */

@@ -38,7 +38,10 @@ import { placeholderLog } from "./initial_log.ts";
 export interface HostRegionOptions extends NodeContext {
   readonly bootstrap: { readonly report: BootstrapRecord };
   readonly eventLoop: { readonly wake: (region: Region) => void };
-  readonly scheduler: { readonly liveness: NodeLiveness | undefined };
+  readonly scheduler: {
+    readonly liveness: NodeLiveness | undefined;
+    readonly trials: { isHeldBy(regionId: number): boolean };
+  };
   readonly divergence: { readonly changed: (region: Region, isUrgent: boolean) => void };
 }
 
@@ -121,6 +124,7 @@ export async function hostRegion(
     tickMs: checked.tickMs,
     leaderPriority: options.leaderPriority,
     isStopping: () => deps.accepted.isDraining,
+    hasTrialSlot: () => deps.scheduler.trials.isHeldBy(regionId),
     relaysProbes: (peer) =>
       deps.transport.featuresOf(directory.routeTo(regionId, peer))?.includes(PROBE_FEATURE) ??
         false,

@@ -164,7 +164,7 @@ export class Peer {
     const { heartbeatTick = CONFIG_OPTIONS.heartbeatTick.default } = options;
     const { logger = SILENT_LOGGER, nodeOf = () => 0, wallMs = () => 0 } = options;
     const { isWatched = () => false, isSnapshotFailing = () => false } = options;
-    const { linkTo = () => undefined } = options;
+    const { linkTo = () => undefined, hasTrialSlot = () => true } = options;
     const { isStopping = () => false, relaysProbes = () => false } = options;
     const { tickMs = SHARED_OPTIONS.tickMs.default } = options;
     const { leaderPriority = SHARED_OPTIONS.leaderPriority.default } = options;
@@ -209,6 +209,7 @@ export class Peer {
       isStopping,
       isSnapshotFailing,
       relaysProbes,
+      hasTrialSlot,
       disk,
     });
     this.#changes = new MemberChanges(context, leadership);
@@ -336,10 +337,10 @@ export class Peer {
   }
 
   /**
-   * Monotonic time at which a quiesced replica needs a tick, or `Infinity`.
+   * Monotonic time from which the trial of a preferred leader is due, or `Infinity`.
    * @internal
    */
-  get nextTickAt(): number {
+  get trialAt(): number {
     return this.#leadership.dueAt;
   }
 
@@ -793,7 +794,7 @@ export class Peer {
     const write = this.#context.appends.tick();
     if (write !== undefined) effects.appends.push(write);
     this.#leadership.checkDisk();
-    if (this.#quiescence !== undefined && this.nextTickAt <= now) this.#quiescence.wake();
+    if (this.#leadership.isTrialDue(now)) this.#quiescence?.wake();
     if (!this.isQuiesced) {
       this.#leaderlessTicks++;
       this.#followers.tick(this.id, this.progress);

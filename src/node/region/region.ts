@@ -188,8 +188,7 @@ export class Region implements ReceivingRegion, SendingRegion {
   /** Monotonic time at which an idle region needs a tick, or `Infinity`. */
   get nextTickAt(): number {
     const { state, term } = this.peer;
-    const sessionsAt = this.sessions?.nextTickAt(state === "leader" ? term : 0) ?? Infinity;
-    return Math.min(sessionsAt, this.peer.nextTickAt);
+    return this.sessions?.nextTickAt(state === "leader" ? term : 0) ?? Infinity;
   }
 
   /** Starts an election if the leadership policy wants one on this occasion. */

@@ -18,6 +18,7 @@ import type { NodeContext } from "../context/node_context.ts";
 import type { Region } from "../region/region.ts";
 import type { SnapshotSender } from "../snapshots/sender.ts";
 import { Liveness, type LivenessListener } from "./liveness.ts";
+import { TrialSlots } from "./trial_slots.ts";
 
 /** Election timeouts after which a region without a leader gives its slot to a queued one. */
 const SLOT_TIMEOUTS = 3;
@@ -58,6 +59,7 @@ interface RepeatedWakeUp {
 export class Scheduler implements LivenessListener {
   /** Undefined if regions never quiesce. */
   readonly liveness: Liveness | undefined;
+  readonly trials: TrialSlots;
   readonly #deps: SchedulerDeps;
   readonly #random: Random;
   readonly #ticking = new Set<Region>();
@@ -74,6 +76,7 @@ export class Scheduler implements LivenessListener {
   constructor(deps: SchedulerDeps) {
     this.#deps = deps;
     this.#random = new Random(deps.seed);
+    this.trials = new TrialSlots(deps.electionTick * deps.tickMs);
     this.liveness = deps.quiesce ? new Liveness(deps, this) : undefined;
   }
 
@@ -89,6 +92,7 @@ export class Scheduler implements LivenessListener {
   }
 
   remove(region: Region): void {
+    this.trials.remove(region);
     this.#ticking.delete(region);
     this.#electing.delete(region);
     this.#queued.delete(region);
@@ -169,6 +173,7 @@ export class Scheduler implements LivenessListener {
       this.#sendWakeUps();
       this.#wakeLeaders(now);
     }
+    for (const region of this.trials.assign(this.#ticking, now)) this.#resume(region);
     for (const region of this.#ticking) {
       if (liveness !== undefined && (this.#idles(region, now) || !this.#holdsSlot(region))) {
         continue;
@@ -190,7 +195,7 @@ export class Scheduler implements LivenessListener {
     const { monitor } = this.#deps;
     const isRetired = monitor.isRemovalConfirmed(region) && !region.peer.hasCallers;
     if (!isRetired && (!region.isIdle || monitor.hasWork(region))) return false;
-    const { nextTickAt } = region;
+    const nextTickAt = Math.min(region.nextTickAt, this.trials.nextTickAt(region));
     if (nextTickAt <= now) return false;
     this.#ticking.delete(region);
     this.#electing.delete(region);

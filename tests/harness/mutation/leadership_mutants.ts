@@ -26,11 +26,11 @@ export const LEADERSHIP_MUTANTS: readonly Mutant[] = [
       "const HOLD_TIMEOUTS = 0;",
     ],
   ]),
-  ...mutantsOf("node/region/region.ts", [
+  ...mutantsOf("node/scheduling/scheduler.ts", [
     [
       "priority: a quiesced leader never wakes",
-      "Math.min(sessionsAt, this.peer.nextTickAt)",
-      "sessionsAt",
+      "Math.min(region.nextTickAt, this.trials.nextTickAt(region))",
+      "region.nextTickAt",
     ],
   ]),
 ];

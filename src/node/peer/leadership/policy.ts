@@ -141,9 +141,14 @@ export class LeadershipPolicy {
     return this.#preference.status;
   }
 
-  /** Monotonic time from which `followPriorities` needs an awake replica, or `Infinity`. */
+  /** Monotonic time from which this leader wants a slot for a trial, or `Infinity`. */
   get dueAt(): number {
     return this.#preference.dueAt;
+  }
+
+  /** Returns whether `followPriorities` needs an awake replica. */
+  isTrialDue(now: number): boolean {
+    return this.#deps.hasTrialSlot() && this.dueAt <= now;
   }
 
   /** Returns whether an occasion calls for `campaignNow`. */

@@ -44,6 +44,7 @@ export interface PreferenceDeps extends PeerContext {
   readonly leaderPriority: number;
   readonly tickMs: number;
   readonly isStopping: () => boolean;
+  readonly hasTrialSlot: () => boolean;
   readonly relaysProbes: (peerId: PeerId) => boolean;
 }
 
@@ -51,6 +52,8 @@ interface Trial {
   readonly peerId: PeerId;
   readonly startedAt: number;
   expiresAt: number;
+  /** When probes were last sent. */
+  probedAt: number;
   /** The members whose probe has returned. */
   readonly reached: Set<PeerId>;
   /** Index of the entry that the candidate must store, once it is appended. */
@@ -74,7 +77,7 @@ export class Preference {
     this.#timeoutMs = deps.electionTick * deps.tickMs;
   }
 
-  /** The time from which this leader must not quiesce because a trial is due, or `Infinity`. */
+  /** The time from which a trial is due, or `Infinity`. */
   get dueAt(): number {
     // A node that returns wakes its regions. Until then, each would wake in vain once per probation.
     const alive = this.#candidates().filter((peerId) => this.#deps.peer.isAlive(peerId));
@@ -131,7 +134,7 @@ export class Preference {
 
   /** Counts a tick, and adds probes to `messages`. Returns the candidate that has passed, or 0. */
   tick(now: number, messages: Message[]): PeerId {
-    const { core, followers } = this.#deps;
+    const { core, followers, hasTrialSlot } = this.#deps;
     while (this.#setbacks[0]?.expiresAt <= now) this.#setbacks.shift();
     if (this.#heldUntil <= now) this.#heldUntil = 0;
     for (const [peerId, follower] of followers) {
@@ -142,7 +145,7 @@ export class Preference {
     }
     // Wait for a better candidate that is almost due, or leadership would move twice in a row.
     const peerId = this.#candidates().find((it) => this.#dueAtOf(it) <= now + this.#timeoutMs);
-    if (peerId === undefined || this.#dueAtOf(peerId) > now || this.#isBusy) {
+    if (peerId === undefined || this.#dueAtOf(peerId) > now || !hasTrialSlot() || this.#isBusy) {
       this.#trial = undefined;
       return NO_PEER;
     }
@@ -151,6 +154,7 @@ export class Preference {
         peerId,
         startedAt: now,
         expiresAt: now + PROBE_TIMEOUTS * this.#timeoutMs,
+        probedAt: -Infinity,
         reached: new Set(),
       };
     }
@@ -172,7 +176,11 @@ export class Preference {
     );
     if (missing.length > 0) {
       const term = status.hardState.currentTerm;
-      for (const member of missing) messages.push(createProbe(id, peerId, member, term));
+      // A probe on each tick would queue copies behind one that is merely slow.
+      if (now >= trial.probedAt + this.#timeoutMs) {
+        trial.probedAt = now;
+        for (const member of missing) messages.push(createProbe(id, peerId, member, term));
+      }
       if (now >= trial.expiresAt && follower.unreached !== missing[0]) {
         follower.unreached = missing[0];
         logger.warn(
