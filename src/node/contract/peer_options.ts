@@ -97,6 +97,11 @@ export interface PeerOptions extends
    */
   readonly hasTrialSlot?: () => boolean;
   /**
+   * Returns whether to drop a periodic heartbeat. `count` numbers those to one follower.
+   * @default () => false
+   */
+  readonly skipsHeartbeat?: (count: number) => boolean;
+  /**
    * Returns the time that this peer, as leader, records in entries, in Unix milliseconds.
    * @default () => 0
    */

@@ -40,6 +40,7 @@ export interface HostRegionOptions extends NodeContext {
   readonly eventLoop: { readonly wake: (region: Region) => void };
   readonly scheduler: {
     readonly liveness: NodeLiveness | undefined;
+    skipsHeartbeat(regionId: number, count: number): boolean;
     readonly trials: { isHeldBy(regionId: number): boolean };
   };
   readonly divergence: { readonly changed: (region: Region, isUrgent: boolean) => void };
@@ -125,6 +126,7 @@ export async function hostRegion(
     leaderPriority: options.leaderPriority,
     isStopping: () => deps.accepted.isDraining,
     hasTrialSlot: () => deps.scheduler.trials.isHeldBy(regionId),
+    skipsHeartbeat: (count) => deps.scheduler.skipsHeartbeat(regionId, count),
     relaysProbes: (peer) =>
       deps.transport.featuresOf(directory.routeTo(regionId, peer))?.includes(PROBE_FEATURE) ??
         false,

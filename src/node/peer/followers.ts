@@ -46,6 +46,8 @@ export class Follower {
   hasWaiters = true;
   /** Number of empty appends since its last append response. */
   notifications = 0;
+  /** Number of periodic heartbeats, including the skipped ones. */
+  heartbeats = 0;
   sentAt = -Infinity;
   heldAppend: Message | undefined;
   heldBytes = 0;

@@ -224,6 +224,7 @@ export class Peer {
     this.#sendPolicy = new SendPolicy({
       ...context,
       appendBytesMax: limits.appendBytesMax,
+      skipsHeartbeat: options.skipsHeartbeat,
       voters: () => core.status().confState.voters,
       hasWaiters: () => this.#proposals.count > 0 || reads.count > 0 || isWatched(),
     });

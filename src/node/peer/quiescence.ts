@@ -13,7 +13,7 @@ import type { NodeLiveness, NodeState } from "../contract/peer_options.ts";
 import { isMajority } from "../common/quorum.ts";
 import type { PeerContext } from "./context.ts";
 
-/** Idle ticks beyond a heartbeat interval before a leader quiesces or a follower wakes it. */
+/** Idle ticks beyond a heartbeat interval before a leader quiesces. */
 const GRACE_TICKS = 2;
 
 /** Creates a message that wakes a quiesced replica. */
@@ -69,8 +69,11 @@ export class Quiescence {
     // Responses to the last heartbeats arrive after the leader has quiesced. If they woke it, it
     // would never stay quiesced.
     if (type === "heartbeat-response" && !reject) return true;
-    this.wake();
-    return type !== "heartbeat-response";
+    const isWakeUp = type === "heartbeat-response";
+    // Late heartbeats cause wake-ups. If those counted as activity, regions whose heartbeats fill a
+    // link would keep each other awake for good.
+    if (!isWakeUp || this.#isQuiesced) this.wake();
+    return !isWakeUp;
   }
 
   /** Called after the core has processed a leader's message. Quiesces on a quiesce message. */
@@ -102,9 +105,12 @@ export class Quiescence {
     let targets: readonly PeerId[] = [];
     if (leader !== NO_PEER) {
       // Wake the leader before the shortest election timeout, or this follower would campaign
-      // against a healthy one. Silence within a heartbeat interval is normal, and needs no wake-up.
-      const graceTicks = Math.max(0, Math.min(GRACE_TICKS, electionTick - heartbeatTick - 2));
-      const isSilent = leader === this.#quiescedLeader || ticks >= heartbeatTick + graceTicks;
+      // against a healthy one. Shorter silence is normal, because a busy node skips heartbeats.
+      const silentTicks = Math.max(
+        heartbeatTick,
+        Math.min(electionTick - 2, (electionTick + heartbeatTick) >> 1),
+      );
+      const isSilent = leader === this.#quiescedLeader || ticks >= silentTicks;
       if (isSilent) targets = [leader];
     } else if (ticks % electionTick === 0) {
       // A quiesced leader sends nothing until it is woken. A campaign would wake it, but a replica

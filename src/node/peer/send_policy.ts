@@ -14,6 +14,8 @@
  * The core repeats an unanswered append after every heartbeat response. Heartbeats overtake entries,
  * so the copies would fill a slow link. They are dropped until the original has left it.
  *
+ * A node with many active regions skips some of their periodic heartbeats.
+ *
  * The policy only delays, merges and drops messages, so it cannot affect safety.
  *
  * @module
@@ -54,6 +56,8 @@ export interface SendPolicyDeps {
   readonly voters: () => readonly PeerId[];
   /** See `PeerOptions.linkTo`. */
   readonly linkTo?: (peerId: PeerId) => LinkStatus | undefined;
+  /** See `PeerOptions.skipsHeartbeat`. */
+  readonly skipsHeartbeat?: ((count: number) => boolean) | undefined;
   /** Returns whether local requests or watchers are waiting for commits. */
   readonly hasWaiters: () => boolean;
 }
@@ -92,7 +96,7 @@ export class SendPolicy {
    * @param now Monotonic time in milliseconds.
    */
   pace(effects: PeerEffects, now: number): void {
-    const { followers, hasWaiters } = this.#deps;
+    const { followers, hasWaiters, skipsHeartbeat } = this.#deps;
     const { messages } = effects;
     for (const message of messages.splice(0)) {
       const follower = followers.get(message.to);
@@ -100,6 +104,7 @@ export class SendPolicy {
         messages.push(createMessage({ ...message, context: NO_WAITERS }));
       } else if (follower === undefined) messages.push(message);
       else if (message.type === "append" && this.#isInFlight(follower, message)) continue;
+      else if (isPeriodic(message) && skipsHeartbeat?.(follower.heartbeats++)) continue;
       else if (message.term !== this.#term || !this.#hold(follower, message)) {
         release(follower, messages, now);
         messages.push(message);
@@ -162,6 +167,11 @@ export class SendPolicy {
       : { ...held, entries: held.entries.concat(entries), commit };
     return true;
   }
+}
+
+/** Whether a message is a heartbeat that neither confirms a read nor quiesces its receiver. */
+function isPeriodic({ type, context, index }: Message): boolean {
+  return type === "heartbeat" && !context?.length && index === 0;
 }
 
 function isDeferred({ heldAppend, hasWaiters, notifications }: Follower): boolean {

@@ -32,6 +32,10 @@ const TURNS_PER_TICK = 5;
 /** Election timeouts for which an unacknowledged wake-up is repeated. */
 const REPEAT_TIMEOUTS = 4;
 
+/** Ticking regions above which a leader sends only `HEARTBEATS_MIN` per election timeout. */
+export const BUSY_REGIONS = 64;
+const HEARTBEATS_MIN = 3;
+
 /** Dependencies of a `Scheduler`. */
 interface SchedulerDeps extends NodeContext {
   readonly monitor: MemberMonitor;
@@ -83,6 +87,17 @@ export class Scheduler implements LivenessListener {
   /** The regions that are being ticked. Only they can have messages in flight. */
   get ticking(): Iterable<Region> {
     return this.#ticking;
+  }
+
+  /**
+   * See `PeerOptions.skipsHeartbeat`. No congestion window limits heartbeats, and at the full rate,
+   * those of a thousand regions take over 10 Mbit/s. Regions take turns, so that they send no bursts.
+   */
+  skipsHeartbeat(regionId: number, count: number): boolean {
+    if (this.#ticking.size <= BUSY_REGIONS) return false;
+    const { electionTick, heartbeatTick } = this.#deps;
+    const stride = Math.floor(electionTick / heartbeatTick / HEARTBEATS_MIN);
+    return stride > 1 && (regionId % stride + count) % stride !== 0;
   }
 
   /** Schedules a newly opened region. Returns false if it must wait for an election slot. */

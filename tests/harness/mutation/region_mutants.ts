@@ -19,8 +19,8 @@ export const REGION_MUTANTS: readonly Mutant[] = [
   ...mutantsOf("node/peer/quiescence.ts", [
     [
       "quiescence: a message does not wake the replica",
-      "this.wake();\n    return type !==",
-      "return type !==",
+      "if (!isWakeUp || this.#isQuiesced) this.wake();",
+      "",
     ],
     [
       "quiescence: a follower does not wake a silent leader",

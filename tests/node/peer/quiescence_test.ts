@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NODE_REGION_ID } from "../../../src/transport/wire/mod.ts";
 import { ELECTIONS_MAX } from "../../../src/node/context/resolved_options.ts";
-import { fullTest } from "../../harness/tiers.ts";
+import { BUSY_REGIONS } from "../../../src/node/scheduling/scheduler.ts";
+import { fullTest, integrationTest } from "../../harness/tiers.ts";
 import { ManualCluster, settle } from "../../harness/manual_cluster.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { command, ListMachine } from "../../harness/list_machine.ts";
@@ -180,6 +181,54 @@ fullTest(
       await cluster.ticks(20);
       assert.equal(cluster.node(1).status(last).role, "follower");
       assert.equal(await cluster.leader(undefined, last), 1);
+    });
+  },
+);
+
+test("wake-ups do not keep an idle leader from quiescing", async () => {
+  await withResource(await ManualCluster.open({ regionIds: TWO }), async (cluster) => {
+    await quiesce(cluster);
+    const leader = await cluster.leader();
+    const [late] = cluster.others(leader);
+    // The follower hears appends and its leader's node, but the region's heartbeats are late.
+    cluster.network.setDeliveryPolicy(({ toNodeId, item: { regionId, message } }) =>
+      toNodeId === late && regionId === 1 && message.type === "heartbeat" ? [] : [0]
+    );
+    await cluster.complete(cluster.node(leader).propose(command("a")));
+    const sent = () =>
+      cluster.batches.flatMap(({ batch }) => batch).filter((it) => it.regionId === 1);
+    cluster.batches = [];
+    await cluster.until("a wake-up", () => sent().some(({ message }) => message.reject));
+    cluster.batches = [];
+    await cluster.ticks(3);
+    assert.ok(sent().some(({ message }) => message.type === "heartbeat" && message.index !== 0));
+  });
+});
+
+integrationTest(
+  "many active regions send a third of their heartbeats, and delay no read",
+  async () => {
+    const regionIds = Array.from({ length: BUSY_REGIONS + 1 }, (_, at) => at + 1);
+    await withResource(await ManualCluster.open({ regionIds }), async (cluster) => {
+      await quiesce(cluster);
+      // Entries that wait for a link keep their regions awake.
+      cluster.delayOf = (_, { message }) => message.type === "append" ? 2_000 : 0;
+      const writes = regionIds.map((regionId) =>
+        cluster.node(1).propose(command("a"), { regionId })
+      );
+      await cluster.ticks(4);
+      cluster.batches = [];
+      await cluster.ticks(9);
+      const types = cluster.batches.flatMap(({ batch }) => batch)
+        .filter(({ regionId, message }) => regionId === 1 && message.type !== "append")
+        .map(({ message }) => message.type);
+      assert.deepEqual(types.sort(), [
+        ...Array(6).fill("heartbeat"),
+        ...Array(6).fill("heartbeat-response"),
+      ]);
+      await Promise.all(regionIds.map((regionId) => cluster.node(1).read({ regionId })));
+      await cluster.complete(Promise.all(writes));
+      await quiesce(cluster);
     });
   },
 );
