@@ -1,8 +1,8 @@
 /** Members that reach each other through proxies with little bandwidth and an unlimited buffer. */
 
 import assert from "node:assert/strict";
-import { type Node, open } from "../../mod.ts";
-import { nodeCertificateName } from "../../src/transport/grpc/mod.ts";
+import { type Node, open, type OpenOptions } from "../../mod.ts";
+import { GrpcTransport, nodeCertificateName } from "../../src/transport/grpc/mod.ts";
 import { withLoopbackCluster } from "../harness/loopback_cluster.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { TIMEOUT_MS, until } from "../harness/wait.ts";
@@ -13,6 +13,20 @@ import { createTestCa, issue, trusting } from "../transport/tls/support.ts";
 const IDS = [1, 2, 3];
 const PATIENT = { timeoutMs: TIMEOUT_MS };
 
+/**
+ * All members share this process and count ticks, so its pauses cause no election. The transport's
+ * timeouts run on the clock, and a lost connection would lose a forwarded proposal.
+ */
+const STEADY: Partial<OpenOptions> = {
+  tickMs: 300,
+  transport: (settings) =>
+    new GrpcTransport({
+      ...settings,
+      keepaliveTimeoutMs: TIMEOUT_MS,
+      connectTimeoutMs: TIMEOUT_MS,
+    }),
+};
+
 interface Members {
   readonly leader: Node;
   readonly follower: Node;
@@ -21,7 +35,11 @@ interface Members {
   readonly logger: Lines;
 }
 
-function withMembers(isSecure: boolean, tickMs: number, body: (members: Members) => Promise<void>) {
+function withMembers(
+  isSecure: boolean,
+  options: Partial<OpenOptions>,
+  body: (members: Members) => Promise<void>,
+) {
   return withLoopbackCluster({}, async (cluster) => {
     const proxies = await Promise.all(IDS.map((id) => LoopbackProxy.start(cluster.peer(id))));
     const members = Object.fromEntries(IDS.map((id) => [id, proxies[id - 1].address]));
@@ -37,7 +55,7 @@ function withMembers(isSecure: boolean, tickMs: number, body: (members: Members)
           address: members[id],
           listen: cluster.peer(id),
           members,
-          tickMs,
+          ...options,
           logger,
           machine: { apply() {}, snapshot: () => new Uint8Array(), restore() {} },
         }));
@@ -57,11 +75,11 @@ function withMembers(isSecure: boolean, tickMs: number, body: (members: Members)
 for (const isSecure of [false, true]) {
   const mode = isSecure ? "with TLS" : "without TLS";
 
-  // The election timeout of 3 s is far above any pause of a loaded machine. An entry takes 7 s.
+  // The election timeout is 3 s, and an entry takes 7 s.
   fullTest(
     `links that are full in both directions cost no leader and no read, ${mode}`,
     () =>
-      withMembers(isSecure, 300, async ({ leader, follower, links, logger }) => {
+      withMembers(isSecure, STEADY, async ({ leader, follower, links, logger }) => {
         const { term } = leader.status();
         for (const link of links) link.bytesPerSecond = 200_000;
         const [own, forwarded] = [leader, follower].map((node) =>
@@ -71,7 +89,9 @@ for (const isSecure of [false, true]) {
           node.status().links.some((it) =>
             it.isFull && it.queuedBytes > 100_000 && it.roundTripMs! > 10
           );
-        await until("the backlog", () => isBacklogged(leader) && isBacklogged(follower));
+        await Promise.all(
+          [leader, follower].map((it) => until("a backlog", () => isBacklogged(it))),
+        );
         const reads = Promise.all([leader.read(PATIENT), follower.read(PATIENT)]);
         assert.equal(await Promise.race([reads.then(() => "reads"), own, forwarded]), "reads");
         await Promise.race([own, forwarded]);
@@ -85,12 +105,12 @@ for (const isSecure of [false, true]) {
   fullTest(
     `a leader whose entries vanish steps down, and writes resume, ${mode}`,
     () =>
-      withMembers(isSecure, 100, async ({ leader, links, logger }) => {
+      withMembers(isSecure, {}, async ({ leader, links, logger }) => {
+        const { term } = leader.status();
         for (const link of links) link.chunkBytesMax = 8_000;
         const abort = new AbortController();
         const lost = leader.propose(new Uint8Array(30_000), { ...PATIENT, signal: abort.signal })
           .catch(() => {});
-        const { term } = leader.status();
         await until("a new term", () => leader.status().term > term);
         abort.abort();
         await lost;

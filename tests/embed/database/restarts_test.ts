@@ -1,7 +1,7 @@
 /** Closing a database under load, and opening it while its predecessor still runs. */
 
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { initCluster, open } from "../../../mod.ts";
 import { restoreBackup, saveBackup } from "../../../src/embed/backup/mod.ts";
@@ -49,32 +49,41 @@ test("a search text that names no column fails only its statement, and stops no 
     }
   }));
 
-fullTest(
-  "with autoJoin, a database that was restored alone rejoins at its next start",
-  () =>
-    withLoopbackCluster({}, async (cluster) => {
-      const members = { a: cluster.peer(1), b: cluster.peer(2), c: cluster.peer(3) };
-      const shared = { cluster: "shop", members, autoJoin: true, insecure: true, tickMs: 30 };
-      const start = async (id: string) => {
-        const data = `${cluster.directory}/${id}`;
-        const db = await openDatabase({ ...shared, id, data, requestTimeoutMs: 60_000 });
-        await cluster.adopt(Promise.resolve(db.node));
-        return db;
-      };
-      const [a] = await Promise.all([start("a"), start("b"), start("c"), initCluster(members.a)]);
-      const [file, data] = [`${cluster.directory}/backup`, `${cluster.directory}/a`];
-      await a.migrate(["CREATE TABLE t (a)"]);
-      await saveBackup(a.node, file);
-      await a.run("INSERT INTO t VALUES (1)");
-      await a.close();
-      rmSync(data, { recursive: true });
-      await restoreBackup({ from: file, data, id: "a", voters: ["a"] });
-      const refusal = await start("a").then(({ node }) => node.stopped, (error) => error);
-      assert.equal(refusal.code, "DISK_LOST");
-      assert.deepEqual((await (await start("a")).run("SELECT a FROM t")).values, [[1]]);
-      assert.ok(existsSync(`${data}/superseded-1/app.db`));
-    }),
-);
+// A crash can interrupt the move of the superseded files after any of them.
+for (const moved of [[], ["app.db"]]) {
+  fullTest(
+    `with autoJoin, a database that was restored alone rejoins at its next start (moved: [${moved}])`,
+    () =>
+      withLoopbackCluster({}, async (cluster) => {
+        const members = { a: cluster.peer(1), b: cluster.peer(2), c: cluster.peer(3) };
+        const shared = { cluster: "shop", members, autoJoin: true, insecure: true, tickMs: 30 };
+        const start = async (id: string) => {
+          const data = `${cluster.directory}/${id}`;
+          const db = await openDatabase({ ...shared, id, data, requestTimeoutMs: 60_000 });
+          await cluster.adopt(Promise.resolve(db.node));
+          return db;
+        };
+        const [a] = await Promise.all([start("a"), start("b"), start("c"), initCluster(members.a)]);
+        const [file, data] = [`${cluster.directory}/backup`, `${cluster.directory}/a`];
+        await a.migrate(["CREATE TABLE t (a)"]);
+        await saveBackup(a.node, file);
+        await a.run("INSERT INTO t VALUES (1)");
+        await a.close();
+        rmSync(data, { recursive: true });
+        await restoreBackup({ from: file, data, id: "a", voters: ["a"] });
+        const refusal = await start("a").then(({ node }) => node.stopped, (error) => error);
+        assert.equal(refusal.code, "DISK_LOST");
+        for (const name of moved) {
+          mkdirSync(`${data}/superseded-1`, { recursive: true });
+          renameSync(`${data}/${name}`, `${data}/superseded-1/${name}`);
+        }
+        assert.deepEqual((await (await start("a")).run("SELECT a FROM t")).values, [[1]]);
+        for (const name of ["app.db", "raft.db"]) {
+          assert.ok(existsSync(`${data}/superseded-1/${name}`));
+        }
+      }),
+  );
+}
 
 type Options = Omit<Parameters<typeof open>[0], "machine"> & { data: string };
 

@@ -13,6 +13,7 @@ import {
   type StoredMember,
 } from "../../../src/node/join/placement.ts";
 import { encodeBootstrapRecord } from "../../../src/node/bootstrap/codec.ts";
+import { LeadershipPolicy, type Occasion } from "../../../src/node/peer/leadership/policy.ts";
 import * as pb from "../../../src/proto/generated/raft.ts";
 import type { TransportHandler } from "../../../src/transport/contract.ts";
 
@@ -290,8 +291,8 @@ function admissionOf(name: string, network: Network, { isBootstrapped = true } =
   });
   const id = "abc".indexOf(name) + 1;
   const peer = { id, state: "candidate", leader: 0, activeLeader: 0, term: 2 };
-  const world = { nowMs: 0, occasions: [] as unknown[] };
-  const considerCampaign = (occasion: unknown) => world.occasions.push(occasion);
+  const world = { nowMs: 0, occasions: [] as Occasion[] };
+  const considerCampaign = (occasion: Occasion) => world.occasions.push(occasion);
   const report = { isBootstrapped, origin: "", initialNodes: [1, 2, 3], disks: [] };
   const admission = new Admission({
     tickMs: 100,
@@ -305,20 +306,21 @@ function admissionOf(name: string, network: Network, { isBootstrapped = true } =
   return { admission, peer, world };
 }
 
-test("the surviving voters report a split vote once while a replica waits", async () => {
+test("the first surviving voter repeats a split vote once while a replica waits", async () => {
   const join = { name: "a", address: "a:1", token: "1" };
-  for (const name of ["b", "c"]) {
+  for (const [name, expected] of [["b", [3]], ["c", []]] as const) {
     const { admission, peer, world } = admissionOf(name, new Network());
+    const core = { status: () => ({ confState: { voters: [1, 2, 3] } }) };
+    const policy = new LeadershipPolicy({ id: peer.id, core } as never);
     const campaigns = [];
     for (let tick = 0; tick < 10; tick++, world.nowMs += 100) {
       await admission.describe(pb.DiscoveryRequest.encode({ cluster: "shop", join }), () => true);
       const occasion = world.occasions.pop();
-      if (occasion === undefined) continue;
-      assert.deepEqual(occasion, { kind: "split-vote", rivals: [2, 3] });
+      if (occasion === undefined || !policy.campaignsOn(occasion)) continue;
       campaigns.push(tick);
       peer.term++;
     }
-    assert.deepEqual(campaigns, [3]);
+    assert.deepEqual(campaigns, expected);
   }
 });
 
