@@ -255,7 +255,7 @@ for (const quiesce of [false, true]) {
   fullTest(
     `the probes of many regions do not flood a slow link (quiesce: ${quiesce})`,
     async () => {
-      const regionIds = Array.from({ length: 5 * TRIALS_MAX }, (_, at) => at + 1);
+      const regionIds = Array.from({ length: 9 * TRIALS_MAX }, (_, at) => at + 1);
       await withResource(
         await ManualCluster.open({ regionIds, node: { quiesce } }),
         async (cluster) => {
