@@ -243,8 +243,7 @@ export class BootstrapCoordinator {
     const { nodeId, regions, members, notifier, describe, shutdown, options: { storage } } =
       this.#deps;
     const { report } = this;
-    // Any other node asks the members before it bootstraps or joins.
-    if (shutdown.hasBegun || !(report.isBootstrapped || report.initialNodes.length === 1)) return;
+    if (shutdown.hasBegun) return;
     const peers = [...regions.values()].map(({ peer }) => peer);
     const verdict = judgeClaim(claim, {
       cluster: storage.identity.cluster,
@@ -255,6 +254,14 @@ export class BootstrapCoordinator {
       isAlone: report.disks.every(([id]) => id === nodeId),
     });
     if (verdict === "unrelated") return;
+    // Such a node asks the members before it bootstraps or joins, and their response decides.
+    if (!report.isBootstrapped && report.initialNodes.length !== 1) {
+      // If all other initial members have been removed since, none will ever respond.
+      if (report.initialNodes.length === 0 || report.disks.length > 0) return;
+      const text = "a running cluster lists this node as its member, but this data directory is " +
+        "new: start the node with its own data, or replace the member";
+      return notifier.warnOnce("claimed", text);
+    }
     if (verdict === "contested") {
       const text = "another cluster with a live quorum lists this node as its member, and both " +
         "keep serving: stop the obsolete cluster, or remove this member from it";

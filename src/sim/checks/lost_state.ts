@@ -256,7 +256,14 @@ async function expectRefusal(
     await drill.ticks(WATCH_TIMEOUTS * drill.electionTick);
     stray.served = 0;
   }
-  for (let round = 0; round === 0 || !stray.isRefused; round++) {
+  // A node that knows only removed members gets no response, so it waits and says why.
+  const knowsMembers = setup.regions.some(({ regionId, peerId: own, members }) =>
+    members.some(({ peerId }) =>
+      peerId !== own && !cluster.region(regionId).oracle.removed.has(peerId)
+    )
+  );
+  const isKeptOut = () => stray.isRefused || (!knowsMembers && stray.reportsClaim);
+  for (let round = 0; round === 0 || !isKeptOut(); round++) {
     if (round > WATCH_TIMEOUTS) violated("lost-state", `node ${host.id} is not refused`);
     await expectNoService(drill, stray, 1);
     // A quiesced leader has no reason to contact a replica that neither votes nor serves.

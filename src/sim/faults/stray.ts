@@ -32,6 +32,8 @@ export interface StraySetup {
 
 /** One process of a stray. */
 export class Stray {
+  /** Whether the node has warned of a claim while it waits for the other initial members. */
+  reportsClaim = false;
   /** Number of writes and linearizable reads that have succeeded. */
   served = 0;
   readonly #cluster: Cluster;
@@ -78,7 +80,7 @@ export class Stray {
       transport: host.transport,
       regions: setup.regions.map((region) => ({ ...region, ...open(region) })),
       ...cluster.isMultiRegion && { replicas: { open } },
-      logger: SILENT_LOGGER,
+      logger: { ...SILENT_LOGGER, warn: (line: string) => this.#warned(line) },
       observer: { stopped: (_: unknown, error: unknown) => error && this.#failed(error) },
       seed: random.epoch(),
       clock: exactClock(world, enter),
@@ -115,6 +117,10 @@ export class Stray {
     this.#isRunning = false;
     this.#host.transport = undefined;
     this.#setup.disk.locked = false;
+  }
+
+  #warned(line: string): void {
+    this.reportsClaim ||= line.includes("a running cluster lists this node");
   }
 
   #failed(error: unknown): void {
