@@ -27,7 +27,8 @@ const ERROR_CLASS = /^(?!InvalidArgumentError$)\w*(Error|Violation|Rejection)$/;
 /** Calls whose arguments are log lines, report notes or texts of other software. */
 const OTHER_CALL = /\.(debug|info|warn|error|notes\.add|includes|startsWith)$/;
 /** Texts of grpc-js, a runtime's name, and advice that follows a message as a second sentence. */
-const OTHER_TEXT = /^(Stream refused by server|Name resolution failed|Node $|Remove it )/;
+const OTHER_TEXT =
+  /^(Stream refused by server|Name resolution failed|Node $|Remove it |Start any voter |With autoJoin, )/;
 
 /** Returns a message for each error message in `text` that has the wrong style. */
 export function messageViolations(path: string, text: string): string[] {
