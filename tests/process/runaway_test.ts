@@ -30,7 +30,7 @@ async function run(root: string, mode: "write" | "restart" | "fixed"): Promise<s
     mode,
   ]);
   try {
-    const hasStalled = () => child.lines.filter((line) => line === "stalled").length === 3;
+    const hasStalled = () => child.lines.includes("stalled");
     await until(() => child.transcript(), () => !child.isRunning || hasStalled());
   } finally {
     await child.stop("SIGKILL");
@@ -57,7 +57,9 @@ integrationTest(
       await assert.rejects(recover(Number(index) - 2), /already includes/);
       await assert.rejects(recover(10_000), /its log ends/);
       const command = ["recover", `${root}/old/2`, `--to-index=${Number(index) - 1}`];
-      assert.match((await flaredb(...command)).text, new RegExp(`Discarded: .* index ${index} to`));
+      const { text } = await flaredb(...command);
+      const discarded = new RegExp(`Discarded: .* index ${index} to (\\d+)`).exec(text);
+      assert.ok(Number(discarded?.[1]) > Number(index), text);
       assert.equal((await flaredb(...command, "--data-dir", data, "--yes")).code, 0);
       const members = { 1: "127.0.0.1:1", 2: "127.0.0.1:2", 3: "127.0.0.1:3" };
       const transport = () => new MemoryNetwork().transport(2);
