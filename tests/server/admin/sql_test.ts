@@ -28,12 +28,12 @@ async function openMember(
   options: Partial<OpenDatabaseOptions> = {},
 ) {
   const admin = adminPort({ address: cluster.admin(id) });
-  const db = await openDatabase({
+  const db = (await openDatabase({
     data: cluster.data(id),
     admin,
     logger: SILENT_LOGGER,
     ...options,
-  });
+  })).with({ timeoutMs: 90_000 });
   await cluster.adopt(Promise.resolve(db.node));
   await db.migrate(["CREATE TABLE t (id INTEGER PRIMARY KEY, v)"]);
   return db;

@@ -65,6 +65,7 @@ async function fetchStatus(endpoint: string, client: EtcdClient) {
       isLeader: leader !== 0n && leader === header.memberId,
       leaderId: formatMemberId(leader),
       leaderPriority: status.leaderPriority,
+      backupProblem: status.backupProblem || undefined,
       preferredLeader: status.preferredLeader || undefined,
       version: status.version,
       appVersion: status.appVersion,
@@ -136,7 +137,9 @@ function rows(reports: readonly EndpointReport[]): string[][] {
   const row = (report: EndpointReport) => [
     report.endpoint,
     ...columns.map(([, cellOf]) => "error" in report ? "-" : `${cellOf(report)}` || "-"),
-    "error" in report ? "status unavailable" : report.errors.join("; ") || "-",
+    "error" in report
+      ? "status unavailable"
+      : report.errors.concat(report.backupProblem ?? []).join("; ") || "-",
   ];
   return [["ENDPOINT", ...columns.map(([heading]) => heading), "ERRORS"], ...reports.map(row)];
 }

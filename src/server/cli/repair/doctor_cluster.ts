@@ -46,7 +46,8 @@ export interface MemberReport {
   readonly error?: string;
   readonly status?:
     & Pick<StatusResponse, "version" | "errors" | "raftIndex" | "raftAppliedIndex">
-    & Pick<StatusResponse, "dbSizeBytes" | "dbSizeQuotaBytes" | "regions">;
+    & Pick<StatusResponse, "dbSizeBytes" | "dbSizeQuotaBytes" | "regions">
+    & Partial<Pick<StatusResponse, "backupProblem">>;
   /** Result of `EtcdClient.counters()`. */
   readonly counters?: Readonly<Record<string, number | undefined>>;
   /** Lower and upper bounds on how far the member's clock is ahead of the local clock. */
@@ -253,6 +254,7 @@ function checkMember(
   const checks = [...checkStatus(member, status, newestIndex), ...checkHost(counters)];
   return [
     ...status.errors.map((text) => describeStatusError(subject, text)),
+    ...status.backupProblem ? [describeStatusError(subject, status.backupProblem)] : [],
     ...checks.filter(([failed]) => failed).map(([, text]) => `${subject} ${text}`),
   ];
 }

@@ -36,9 +36,11 @@ export function describeFinding(
   return `member ${name} ${text}. The cause: ${cause}`;
 }
 
-/** Returns a replica's problem, unless it only repeats a finding. */
+/** Returns a replica's problem, unless it only repeats a finding or concerns the backup. */
 export function otherProblem(
-  { problem }: Pick<ReplicatedNodeStatus, "problem">,
+  { problem, backup }: Pick<ReplicatedNodeStatus, "problem" | "backup">,
 ): string | undefined {
+  // Tools take a member with a status error for unhealthy, and a failing destination affects all.
+  if (problem === backup?.problem) return undefined;
   return /^the (state has diverged|replicas differ) /.test(problem ?? "") ? undefined : problem;
 }

@@ -136,6 +136,7 @@ export class MemberHandlers<Options extends MemberOptions = MemberOptions> {
       raftTerm: status.term,
       raftAppliedIndex: status.lastApplied,
       errors: errorsOf(status, this.options),
+      backupProblem: status.backup?.problem ?? "",
       isLearner: status.learners.includes(status.peerId),
       storageVersion: isEmbedded(this.options) ? "" : STORAGE_VERSION,
       // Clients expect this field even when no downgrade is in progress.
