@@ -47,6 +47,7 @@ export * from "./bootstrap/protocol.ts";
 export {
   decodeBootstrapRecord,
   fingerprintOf,
+  IMPORT_ORIGIN,
   recordedMachine,
   recordedNodes,
   soleBootstrap,

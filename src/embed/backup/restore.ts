@@ -8,6 +8,7 @@ import { checkOptionNames, type OptionNames } from "../../base/option_names.ts";
 import { type Seed, seedStorage } from "../../node/lifecycle/seed.ts";
 import {
   checkMemberAddresses,
+  IMPORT_ORIGIN,
   INITIAL_INDEX,
   isName,
   type MachineDescriptor,
@@ -19,6 +20,7 @@ import { originOf } from "./replay.ts";
 import { createDataDirectory, requireNoData } from "./staging.ts";
 import type { ProgressOptions } from "../../base/progress.ts";
 import type { RestoreTarget } from "../shipping/mod.ts";
+import { recordReplayBuilds } from "../sqlite_machine/mod.ts";
 import { type BackupSource, openRestorePoint, sourceOf } from "./restore_point.ts";
 
 /**
@@ -149,13 +151,15 @@ export async function restoreWith(
   return await createDataDirectory(options.data, async (directory) => {
     const sha256 = await importer?.write(directory, IMPORT_INDEX) ?? backup!.sha256;
     // Members that were restored differently, or with different quorums, reject each other.
-    const origin = originOf({ sha256 }) + (point?.origin ?? "") +
+    const origin = (importer ? IMPORT_ORIGIN : "") + originOf({ sha256 }) + (point?.origin ?? "") +
       (command ? ` with ${command.description}` : "") +
       (barred.length > 0 ? ` without ${barred.join(", ")}` : "") +
       ` for ${voters.map((id, at) => isName(options.id) ? members![at].name : id).join(", ")}`;
     const seed: Seed = {
       ...backup ?? { regionId: 1, index: IMPORT_INDEX, hasSessions: false },
-      entries: point?.entries,
+      entries: point && format === "sqlite"
+        ? () => recordReplayBuilds(directory, point.entries())
+        : point?.entries,
       upgrades: point?.upgrades,
       removedNames: [...new Set([...point?.removedNames ?? [], ...barred])].sort(),
       machine,

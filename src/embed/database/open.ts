@@ -17,6 +17,7 @@ import {
   StoredIdentity,
 } from "../open/mod.ts";
 import {
+  acceptReplayBuilds,
   DATABASE_FILE,
   IS_STANDALONE,
   SqliteMachine,
@@ -68,6 +69,7 @@ const MEMBER_OPTIONS = [
  *
  * @throws ConfigError if an option is invalid, if `data` belongs to a cluster and `members` is not
  * set, or the reverse. See `open` for other errors, and for warnings.
+ * @throws BackupError `LOG_UNUSABLE` if `data` was restored with writes of another SQLite build.
  *
  * @example
  * ```ts
@@ -102,6 +104,7 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
     if (given.storage !== undefined) return openMachine();
     const stored = await StoredIdentity.read({ data: options.data });
     checkDirectory(options.data, stored, nodeOptions);
+    acceptReplayBuilds(options.data, compatibleBuilds);
     // `open` cannot move a superseded database aside while it is open.
     return stored.isSuperseded ? openMachine : openMachine();
   }, ({ cause }) => cause instanceof Error && failureOf(cause) === "locked");

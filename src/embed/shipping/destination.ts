@@ -19,6 +19,11 @@ export interface NameRange {
 export interface Destination {
   /** The path or URL, without credentials. */
   readonly url: string;
+  /**
+   * Number of deletions to run at once, by default 1. On a slow mount, each occupies one of the few
+   * threads that also serve the process's other file I/O and its DNS lookups.
+   */
+  readonly concurrentDeletes?: number;
   /** Stores an object atomically and durably. After an error, it may or may not exist. */
   put(name: string, content: Chunks, signal?: AbortSignal): Promise<void>;
   /** Streams an object. Throws `DamagedObject` if it does not exist. */

@@ -4,10 +4,9 @@
  * @module
  */
 
+import { DamagedObject } from "./destination.ts";
 import { type History, listHistories } from "./history.ts";
 import { verifyFull } from "./reader.ts";
-
-const CONCURRENT_DELETES = 8;
 
 /** Returns the longest time between full backups. */
 export function fullIntervalMs(retentionMs: number): number {
@@ -33,6 +32,9 @@ export async function expire(history: History, retentionMs: number, nowMs: numbe
     // Its log can extend one interval beyond its last full backup.
     const isRecent = old.some(({ timeMs }) => timeMs + fullIntervalMs(retentionMs) > cutoffMs);
     if (old.length === 0 || isRecent) continue;
+    // Its cluster may still run, with a longer retention or with failing full backups.
+    const head = await earlier.head();
+    if (!(head instanceof DamagedObject) && head.completeMs > cutoffMs) continue;
     await deleteAll(earlier, await earlier.segments(0));
     await deleteAll(earlier, old);
     await deleteAll(earlier, Object.values(earlier.markers).map((name) => ({ name })));
@@ -40,8 +42,9 @@ export async function expire(history: History, retentionMs: number, nowMs: numbe
 }
 
 async function deleteAll({ archive }: History, objects: readonly { name: string }[]) {
-  for (let at = 0; at < objects.length; at += CONCURRENT_DELETES) {
-    const batch = objects.slice(at, at + CONCURRENT_DELETES);
+  const { concurrentDeletes = 1 } = archive.destination;
+  for (let at = 0; at < objects.length; at += concurrentDeletes) {
+    const batch = objects.slice(at, at + concurrentDeletes);
     await Promise.all(batch.map(({ name }) => archive.destination.delete(name, archive.signal)));
   }
 }

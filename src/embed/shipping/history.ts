@@ -38,6 +38,8 @@ export interface FullHeader {
   /** SHA-256 of the description and the content, in hexadecimal. */
   readonly sha256: string;
   readonly keyId: string;
+  /** `CommittedLog.build` when the backup began. */
+  readonly build: string;
 }
 
 /** A segment, as its name describes it. It holds the entries in `(after, index]`. */

@@ -148,6 +148,7 @@ function bucketUrl(bucket: string, region: string, endpoint: string | undefined)
 
 class Bucket implements Destination {
   readonly url: string;
+  readonly concurrentDeletes = 8;
   readonly #base: string;
   readonly #prefix: string;
   readonly #sign: Sign;

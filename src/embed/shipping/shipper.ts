@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { errorMessage } from "../../base/error_message.ts";
+import type { Repairs } from "../../base/members.ts";
 import {
   type BackupAgent,
   type BackupStatus,
@@ -218,8 +219,10 @@ export class Shipper implements BackupAgent {
   #needsFull(found: Survey): boolean {
     const { full, replay } = found;
     if (full === undefined || !isRestorable(found)) return true;
-    const build = this.#log.state().members.upgrades?.at(-1)?.versions.build;
-    return (full.description.versions?.build ?? "") !== (build ?? "") ||
+    const { repairs } = this.#log.state().members;
+    // The last full backup may hold the state of the member that has since been found wrong.
+    if (full.index < lastRepairIndex(repairs)) return true;
+    return full.build !== this.#log.build() ||
       full.keyId !== keyIdOf(this.#archive.keys.at(0)) ||
       Math.abs(this.#log.wallMs() - full.timeMs) >= fullIntervalMs(this.#settings.retentionMs) ||
       replay.segments >= REPLAY_MAX.segments ||
@@ -229,6 +232,7 @@ export class Shipper implements BackupAgent {
   /** Continues after a change of leader, or frequent elections would prevent every full backup. */
   async #shipFull(history: History): Promise<void> {
     const log = this.#log;
+    const build = log.build();
     const hash = createHash("sha256");
     let taken: { description: BackupDescription; position: Position; timeMs: number };
     let bytes = 0;
@@ -256,7 +260,7 @@ export class Shipper implements BackupAgent {
         throw new Error("the log before it has not been shipped");
       }
       const [sha256, keyId] = [hash.digest("hex"), keyIdOf(this.#archive.keys.at(0))];
-      const header = { description, position, sha256, keyId };
+      const header = { description, position, sha256, keyId, build };
       await history.putFull({ index, timeMs, bytes }, header, state);
       this.#surveyed.until = 0;
       log.logger.info(`shipped a full backup of ${bytes} bytes at index ${index}`);
@@ -290,4 +294,14 @@ export class Shipper implements BackupAgent {
 /** Returns whether a full backup and an unbroken log lead to the end of a history. */
 function isRestorable({ full, unbrokenFrom }: Survey): boolean {
   return full !== undefined && full.index >= unbrokenFrom;
+}
+
+/** Returns the last index at which the state of a member was rejected, or 0. */
+function lastRepairIndex({ findings, rebuilds }: Repairs = { findings: [], rebuilds: [] }): number {
+  return Math.max(
+    0,
+    ...findings.filter(({ isStopped }) => isStopped).map(({ recordedAt }) => recordedAt),
+    // Until a rebuild has ended, the wrong member may lead.
+    ...rebuilds.filter(({ isRunning }) => !isRunning).map(({ index }) => index),
+  );
 }

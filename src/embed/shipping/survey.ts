@@ -56,6 +56,8 @@ export async function survey(
     // A member that joined later may lead, and cannot tell a restored cluster from an empty one.
     if (!isLeader && !identity.isRestored) return undefined;
     requireSuccessor(all, identity);
+    // Throws without the destination's key, or a forgotten key would turn encryption off unnoticed.
+    await all.at(-1)?.head();
     return await start();
   }
   const head = intact(await history.head());
@@ -88,18 +90,21 @@ export async function survey(
   };
 }
 
-/** Keeps a foreign or mistakenly empty cluster from hiding, and later expiring, these histories. */
+/** Keeps a foreign or mistakenly new cluster from hiding, and later expiring, these histories. */
 function requireSuccessor(
   histories: readonly History[],
   { clusterId, isRestored }: ReturnType<CommittedLog["identity"]>,
 ): void {
   if (histories.some((history) => history.clusterTag !== clusterTag(clusterId))) {
-    throw new Error("it holds the backup of another cluster: use another directory or prefix");
+    throw new Error(
+      "it holds the backup of another cluster, or of this one under an earlier name or initial " +
+        "member list: use another directory or prefix",
+    );
   }
   if (histories.length === 0 || isRestored) return;
   throw new Error(
-    "it holds the backup of an earlier cluster of this name, but this one started empty: restore " +
-      "that backup, or use another directory or prefix",
+    "it holds the backup of an earlier cluster of this name, but this one started empty or from " +
+      "an import: restore that backup, or use another directory or prefix",
   );
 }
 

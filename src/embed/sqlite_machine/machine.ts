@@ -200,6 +200,11 @@ export class SqliteMachine implements DurableStateMachine<unknown, unknown> {
   }
 
   /** @internal */
+  replayBuild(): string {
+    return this.build;
+  }
+
+  /** @internal */
   problem(): string | undefined {
     return this.#database?.maintenance.problem;
   }

@@ -49,3 +49,4 @@ export type { Speculation } from "./writer.ts";
 export { writeImported } from "./offline/import.ts";
 export { writePlainFile } from "./offline/export.ts";
 export { DATABASE_FILE, STANDALONE } from "./names.ts";
+export { acceptReplayBuilds, recordReplayBuilds } from "./offline/replay_builds.ts";

@@ -161,3 +161,6 @@ function isDisks(value: unknown): value is BootstrapDisks {
   return Array.isArray(value) &&
     value.every((pair) => Array.isArray(pair) && isId(pair[0]) && isDisk(pair[1]));
 }
+
+/** Starts the origin of data that comes from another program, and so continues no earlier cluster. */
+export const IMPORT_ORIGIN = "import ";

@@ -60,6 +60,8 @@ export interface CommittedLog {
     commitIndex: number;
     members: MemberList;
   };
+  /** Returns the agreed build or, without one, that of this member's state machine. May be empty. */
+  build(): string;
   /** Returns applied entries from `index` on, or none if that entry is not available. */
   entries(index: number, bytesMax: number): readonly RaftLogEntry[];
   /** Waits until this replica has applied everything that was committed before the call. */

@@ -231,6 +231,8 @@ export interface DurableStateMachine<Command = unknown, Result = unknown> extend
   readonly descriptor?: MachineDescriptor | undefined;
   /** @internal Receives the node's services, before the first batch. May be called again. */
   attach?(host: MachineHost): void;
+  /** @internal Returns the build that a replay depends on, even if `release` declares none. */
+  replayBuild?(): string;
   /** @internal Returns a condition for `NodeStatus.problem`. */
   problem?(): string | undefined;
   /**

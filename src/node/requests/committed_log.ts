@@ -5,6 +5,8 @@
  */
 
 import { NO_PEER } from "../../raft/mod.ts";
+import { IMPORT_ORIGIN } from "../bootstrap/codec.ts";
+import { agreedVersions } from "../common/versions.ts";
 import type { CommittedLog } from "../contract/backup_agent.ts";
 import { type BackupDeps, streamBackup } from "./backup_stream.ts";
 
@@ -31,7 +33,13 @@ export function committedLogOf(deps: BackupDeps): CommittedLog {
     wallMs: () => Math.floor(region().peer.wallMs()),
     identity() {
       const { clusterId, fingerprint = "" } = region().describeBackup();
-      return { clusterId, fingerprint, isRestored: bootstrap.report.origin !== "" };
+      const { origin } = bootstrap.report;
+      const isRestored = origin !== "" && !origin.startsWith(IMPORT_ORIGIN);
+      return { clusterId, fingerprint, isRestored };
+    },
+    build() {
+      const { peer, stateMachine } = region();
+      return agreedVersions(peer.members).build || (stateMachine.replayBuild?.() ?? "");
     },
     entries(index, bytesMax) {
       const { firstIndex, lastApplied } = state();

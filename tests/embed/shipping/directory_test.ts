@@ -4,10 +4,17 @@ import { existsSync, readdirSync, rmSync, truncateSync, writeFileSync } from "no
 import { join } from "node:path";
 import { test } from "node:test";
 import { openMultiRegion } from "../../../mod.ts";
-import { listBackup, restoreBackup } from "../../../src/api/backup.ts";
+import {
+  importDatabase,
+  listBackup,
+  restoreBackup,
+  verifyBackup,
+} from "../../../src/api/backup.ts";
 import { type Database, openDatabase, type OpenDatabaseOptions } from "../../../src/api/sqlite.ts";
 import { DirectoryDestination } from "../../../src/embed/shipping/directory.ts";
+import { chooseHistory } from "../../../src/embed/shipping/mod.ts";
 import type { Node } from "../../../src/node/mod.ts";
+import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { EtcdClient } from "../../../src/server/api/etcd.ts";
 import { startEtcd } from "../../../src/server/api/server.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
@@ -147,5 +154,87 @@ integrationTest(
           assert.equal((await client.get("a").finally(() => client.close())).count, 1);
         },
       );
+    }),
+);
+
+integrationTest(
+  "a repeated import does not hide the backup of a lost database",
+  () =>
+    withDirectory(async (directory) => {
+      const [from, data, url] = ["seed.sql", "data", "backup"].map((it) => join(directory, it));
+      const options = { data, backup: { url, intervalMs: 20 }, logger: SILENT_LOGGER };
+      writeFileSync(from, "CREATE TABLE items (name TEXT);");
+      await importDatabase({ from, data });
+      await withDatabase(options, (db) => shipped(db.node, url));
+      rmSync(data, { recursive: true });
+      await importDatabase({ from, data });
+      await withDatabase(options, async ({ node }) => {
+        assert.match(await until("the refusal", () => node.status().backup!.problem), /an import/);
+      });
+      assert.equal((await listBackup({ from: url })).ranges.length, 1);
+    }),
+);
+
+integrationTest(
+  "a failing backup is reported, but leaves the server healthy",
+  () =>
+    withDirectory(async (directory) => {
+      const [data, url] = ["data", "file"].map((it) => join(directory, it));
+      writeFileSync(url, "");
+      const listens = { peerListen: ["127.0.0.1:0"], clientListen: ["127.0.0.1:0"] };
+      const server = await startEtcd({ data, ...listens, backup: { url, intervalMs: 20 } });
+      await withResource(server, async ({ endpoints, ready }) => {
+        await ready;
+        const client = new EtcdClient({ endpoints, ...WAIT });
+        const { errors } = await until("the problem", async () => {
+          const status = await client.status();
+          return /cannot ship/.test(status.backupProblem) && status;
+        }).finally(() => client.close());
+        assert.doesNotMatch(errors.join(), /cannot ship/);
+        for (const path of ["health", "readyz", "livez"]) {
+          await until(path, async () => {
+            const response = await fetch(`http://${endpoints[0].replace("http://", "")}/${path}`);
+            await response.text();
+            return response.ok;
+          });
+        }
+        const { text } = await flaredb(
+          "status",
+          "--endpoints",
+          endpoints[0],
+          "--timeout-ms=120000",
+        );
+        assert.match(text, /cannot ship the log/);
+      });
+    }),
+);
+
+integrationTest(
+  "a standalone database replays no other build's writes, and backs up again",
+  () =>
+    withDirectory(async (directory) => {
+      const [data, from, copy] = ["data", "backup", "copy"].map((it) => join(directory, it));
+      const options = { data, backup: { url: from, intervalMs: 20 } };
+      const archive = { destination: new DirectoryDestination(from), keys: [] };
+      const fulls = async () => (await (await chooseHistory(archive)).fulls()).length;
+      await withDatabase(options, async (db) => {
+        await shipped(db.node, from);
+        Object.assign(db.node.localReplica(undefined).machine, { build: "old" });
+        await until("a full backup of the old build", async () => await fulls() === 2);
+        await db.migrate(["CREATE TABLE items (name TEXT); INSERT INTO items VALUES ('a')"]);
+        await shipped(db.node, from);
+      });
+      await restoreBackup({ from, data: copy, id: 1, voters: [1] });
+      const refusal = { code: "LOG_UNUSABLE", message: /SQLite build old/ };
+      await assert.rejects(withDatabase({ data: copy }, async () => {}), refusal);
+      for (const compatibleBuilds of [["old"], []]) {
+        await withDatabase({ data: copy, compatibleBuilds }, (db) => assertNames(db, ["a"]));
+      }
+      await assert.rejects(verifyBackup({ from }), refusal);
+      await withDatabase(
+        options,
+        () => until("a full backup of this build", async () => await fulls() === 3),
+      );
+      assert.deepEqual((await verifyBackup({ from })).problems, []);
     }),
 );

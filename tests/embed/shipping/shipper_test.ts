@@ -17,6 +17,11 @@ const ONE = { nodes: 1 };
 const never = () => new Promise(() => {});
 const ranges = async (it: Shipping) => await rangesOf(await chooseHistory(it.archive));
 
+function withDigest(state: ListState) {
+  const machine = new ListMachine(state);
+  return Object.assign(machine, { digest: () => machine.texts.join() });
+}
+
 async function passDays(it: Shipping, days: number): Promise<number[]> {
   const indexes = [];
   for (let day = 0; day < days; day++) {
@@ -284,4 +289,64 @@ test("nothing expires while new full backups arrive truncated", () =>
     await passDays(it, 5);
     await it.assertRestoresAll();
     assert.match(it.cluster.logger.lines.join(), /cannot expire old backups: .* is truncated/);
+  }));
+
+test("a restored copy with a short retention does not expire its running original", () =>
+  withShipping(ONE, async (it) => {
+    await it.shipped();
+    it.aheadMs = 10 * HOUR_MS;
+    await it.write();
+    await it.shipped();
+    const identity = { isRestored: true, fingerprint: "b".repeat(16) };
+    const options = { destination: it.destination, identity, settings: { retentionMs: HOUR_MS } };
+    await withShipping({ ...ONE, ...options }, async (copy) => {
+      for (const hours of [4, 6, 8, 10]) {
+        copy.aheadMs = hours * HOUR_MS;
+        await copy.shipped();
+      }
+    });
+    assert.deepEqual((await it.restore({}, "1")).texts, it.written);
+  }));
+
+test("a restored cluster without the destination's key starts no history", () =>
+  withShipping({ ...ONE, keys: [new Uint8Array(32)] }, async (it) => {
+    await it.shipped();
+    const identity = { isRestored: true, fingerprint: "b".repeat(16) };
+    for (const keys of [[], [new Uint8Array(32).fill(1)]]) {
+      await withShipping({ ...ONE, destination: it.destination, identity, keys }, async (copy) => {
+        await copy.cluster.ticks(20);
+        assert.match((await copy.status()).problem!, /encrypted with the key/);
+      });
+    }
+    await it.assertRestoresAll();
+  }));
+
+test("a full backup of a diverged leader is superseded once that is detected", () =>
+  withShipping({ machine: withDigest }, async (it) => {
+    const { cluster } = it;
+    await it.write();
+    await it.shipped();
+    const leader = await cluster.leader();
+    Object.assign(cluster.machine(leader).state.applied[0], { text: "wrong" });
+    it.aheadMs = 25 * HOUR_MS;
+    await it.shipped();
+    assert.deepEqual((await it.restore()).texts, ["wrong"]);
+    await cluster.complete(cluster.node(cluster.others(leader)[0]).checkReplicas());
+    await cluster.ticks(60);
+    await it.assertRestoresAll();
+  }));
+
+test("a running cluster makes up for any object that is removed", () =>
+  withShipping(ONE, async (it) => {
+    await it.shipped();
+    for (
+      const [part, at] of [["/log/", -1], ["/log/", -2], ["/full/", -1], [".head", 0]] as const
+    ) {
+      for (const count of [1, 2]) await it.write(count).then(() => it.shipped());
+      it.destination.objects.delete(it.destination.names(part).at(at)!);
+      await assert.rejects(it.restore());
+      it.cluster.clock.advance(300_000);
+      await it.shipped();
+      await it.assertRestoresAll();
+    }
   }));
