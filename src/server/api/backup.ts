@@ -15,7 +15,7 @@ export {
   verifyDataDirectory,
 } from "../backup/mod.ts";
 
-export type { BumpOptions, ExportedSnapshot, ImportOptions } from "../backup/mod.ts";
+export type { BumpOptions, EtcdImportOptions, ExportedSnapshot } from "../backup/mod.ts";
 export type { AlarmMember } from "../proto/generated/etcd.ts";
 export type {
   BackupClient,

@@ -5,7 +5,7 @@
  */
 
 export { type ExportedSnapshot, exportEtcdSnapshot } from "./etcd_snapshot/export.ts";
-export type { ImportOptions } from "./etcd_snapshot/import.ts";
+export type { EtcdImportOptions } from "./etcd_snapshot/import.ts";
 export {
   inspectSurvivor,
   recoverCluster,

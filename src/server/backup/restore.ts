@@ -16,7 +16,7 @@ import {
 } from "../../api/internal.ts";
 import type { RestoredBackup, RestoreOptions, Survivor } from "../../api/backup.ts";
 import type { Alarm } from "../kv/mod.ts";
-import { type ImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd_snapshot/import.ts";
+import { type EtcdImportOptions, importSnapshot, isEtcdSnapshot } from "./etcd_snapshot/import.ts";
 import { bumpCommand, type BumpOptions } from "./revision_bump.ts";
 import { checkStoreVersion, KEY_VALUE_STORE, verifyDataDirectory } from "./verify.ts";
 
@@ -24,7 +24,7 @@ import { checkStoreVersion, KEY_VALUE_STORE, verifyDataDirectory } from "./verif
  * Options for {@linkcode restoreBackup}.
  * @ignore
  */
-export type StoreRestoreOptions = RestoreOptions & BumpOptions & ImportOptions;
+export type StoreRestoreOptions = RestoreOptions & BumpOptions & EtcdImportOptions;
 
 const BUMP_OPTIONS: OptionNames<BumpOptions> = { bumpRevision: true };
 

@@ -35,6 +35,7 @@ export function createProbe(from: PeerId, to: PeerId, member: PeerId, term: numb
   });
 }
 
+/** Returns whether a message is a leadership probe. */
 export function isProbe({ type, logTerm: hop }: Message): boolean {
   return type === "heartbeat-response" && hop !== 0;
 }

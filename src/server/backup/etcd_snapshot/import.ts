@@ -30,7 +30,7 @@ const REVISION_MAX = 2 ** 52;
 const PROGRESS_BYTES = 1024 * 1024;
 
 /** Options that apply only to etcd snapshots. */
-export interface ImportOptions extends ProgressOptions {
+export interface EtcdImportOptions extends ProgressOptions {
   /**
    * Accepts a file whose SHA-256 is missing or wrong, such as the `member/snap/db` of a stopped
    * etcd. Its structure is still checked, but corrupt keys and values go unnoticed.
@@ -58,7 +58,7 @@ export async function importSnapshot(
   path: string,
   directory: string,
   lastApplied: number,
-  { skipHashCheck = false, onProgress, signal }: ImportOptions,
+  { skipHashCheck = false, onProgress, signal }: EtcdImportOptions,
 ): Promise<{ sha256: string; alarms: readonly Alarm[] }> {
   const file = await open(path, "r");
   try {
