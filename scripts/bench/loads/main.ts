@@ -75,7 +75,11 @@ function numberOf(cell: string): number {
   return parseFloat(cell.replaceAll(",", ""));
 }
 
-/** Returns the median cell, ordered by leading number. */
+/** Returns the median cell, ordered by leading number. Of two middle cells, that number is the mean. */
 function medianCell(cells: string[]): string {
-  return cells.sort((a, b) => numberOf(a) - numberOf(b))[Math.floor(cells.length / 2)];
+  const sorted = cells.toSorted((a, b) => numberOf(a) - numberOf(b));
+  const [lower, upper] = [sorted[(cells.length - 1) >> 1], sorted[cells.length >> 1]];
+  const mean = (numberOf(lower) + numberOf(upper)) / 2;
+  if (lower === upper || Number.isNaN(mean)) return upper;
+  return upper.replace(/^[\d,.]*\d/, mean.toLocaleString("en-US"));
 }
