@@ -14,7 +14,7 @@ import type { LinkStatus } from "./lanes.ts";
 import type { SnapshotChunks } from "../base/snapshot_chunks.ts";
 
 export { NO_WAITERS, NODE_REGION_ID, nodeHeartbeat, type RegionMessage } from "./wire/mod.ts";
-export { laneOf } from "./lanes.ts";
+export { type Lane, laneOf } from "./lanes.ts";
 export type { LinkStatus, SnapshotChunks };
 export { NoResponseError } from "./errors.ts";
 

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { basename } from "node:path";
 import {
   checkApplicationVersion,
   findPlacement,
@@ -128,7 +127,8 @@ export class StoredIdentity {
   #isMovable({ isMachineOpen }: PlaceOptions): boolean {
     if (this.#options.storage !== undefined) return false;
     const { format, path } = recordedMachine(this.contents?.bootstrap) ?? {};
-    return format === "memory" || (!isMachineOpen && path !== undefined && basename(path) === path);
+    const isFileName = path !== undefined && !/[\\/]/.test(path);
+    return format === "memory" || (!isMachineOpen && isFileName);
   }
 
   /** Deletes the storage so that it can be created with other IDs, unless it holds a member. */

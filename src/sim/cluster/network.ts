@@ -7,8 +7,12 @@
  */
 
 import type { Message } from "../../raft/mod.ts";
-import type { TransportHandler } from "../../transport/contract.ts";
-import { type Lane, laneOf, type LinkStatus } from "../../transport/lanes.ts";
+import {
+  type Lane,
+  laneOf,
+  type LinkStatus,
+  type TransportHandler,
+} from "../../transport/contract.ts";
 import { BulkLane } from "./bulk_lane.ts";
 import type { RandomStream } from "../world/random.ts";
 import type { Packet } from "./packet.ts";
