@@ -35,7 +35,7 @@ export function isProposal(entry: RaftLogEntry): boolean {
 /** Returns the position after `entries`, which follow `start`. */
 export function positionAfter(start: Position, entries: readonly RaftLogEntry[]): Position {
   const { index, term } = entries.at(-1) ?? start;
-  const id = entries.findLast(isProposal)?.context!.subarray(0, PROPOSAL_ID_BYTES);
+  const id = entries.findLast(isProposal)?.context?.subarray(0, PROPOSAL_ID_BYTES);
   return { index, term, proposal: id ? Buffer.from(id).toString("hex") : start.proposal };
 }
 
