@@ -90,6 +90,8 @@ for (const [name, create] of Object.entries(MACHINES)) {
         await cluster.leader();
         for (const id of IDS) assert.equal(await time(id), 5_000, "after a restart");
         wallMs.fill(6_000);
+        // The leader learns the other clocks from heartbeat responses, not from proposals.
+        await cluster.ticks(1);
         assert.equal(await time(2), 6_000);
         const copies = await cluster.complete(
           Promise.all(databases().map((db) => db.all("SELECT * FROM t"))),
