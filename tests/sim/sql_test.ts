@@ -11,7 +11,7 @@ import { COUNTERS, INITIAL_STATE, type Step } from "../harness/sql/model.ts";
 import { fullTest, integrationTest } from "../harness/tiers.ts";
 
 fullTest("SQL transactions stay strictly serializable under faults", async () => {
-  const summary = await runServiceSeeds("sql", 0, 100);
+  const summary = await runServiceSeeds("sql", 0, 250);
   assert.deepEqual(summary.failed, []);
   // Exclusive turns are too rare for so few seeds. A long sweep requires them.
   const missed = missedEvents(summary, SQL_EVENTS);

@@ -55,11 +55,18 @@ function checkRefusal(replica: Replica, { facts }: LogWrite): void {
 /** Checks that each mark is a committed entry that its member stored. Any other could refuse it. */
 function checkMarks({ oracle, name }: Replica, { facts }: LogWrite, replicas: Replicas): void {
   for (const { peerId, term, index } of facts?.marks ?? []) {
-    if (oracle.committedTerm(index) === term && hasStored(replicas.get(peerId), term, index)) {
-      continue;
-    }
+    const member = replicas.get(peerId);
+    // A leader that becomes the sole voter commits its log at once, but reports that an event later.
+    const isCommitted = oracle.committedTerm(index) === term || leadsAlone(member, term);
+    if (isCommitted && hasStored(member, term, index)) continue;
     violated("lost-state", `${name} has the unfounded mark ${term}/${index} for peer ${peerId}`);
   }
+}
+
+function leadsAlone(replica: Replica | undefined, term: number): boolean {
+  if (replica?.peer?.state !== "leader" || replica.peer.term !== term) return false;
+  const { voters, votersOutgoing } = replica.peer.status();
+  return [...voters, ...votersOutgoing].every((id) => id === replica.peerId);
 }
 
 const answered = new WeakSet<object>();
