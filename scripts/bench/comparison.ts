@@ -204,6 +204,32 @@ export function tables(
   }).join("\n\n");
 }
 
+/** Formats a table of the lowest and the highest value that each system had in any round. */
+export function rangeTable(results: readonly Result[], metric: keyof typeof METRICS): string {
+  const rows = Object.keys(results[0].loads).map((load) => {
+    const cells = results.map(({ loads, rounds }) => {
+      if (!(load in loads)) return format(NaN);
+      const values = rounds.map((round) => round[load][metric]);
+      return `${format(Math.min(...values))}–${format(Math.max(...values))}`;
+    });
+    return [load, ...cells];
+  });
+  return markdownTable([
+    [`${METRICS[metric]}, range`, ...results.map(({ name }) => name)],
+    ...rows,
+  ]);
+}
+
+/** Formats a run's description, the range of its rates, and the medians of `metrics` (or all). */
+export function report(
+  results: readonly Result[],
+  directory: string,
+  metrics?: (keyof typeof METRICS)[],
+): string {
+  return [describeRun(results, directory), rangeTable(results, "rate"), tables(results, metrics)]
+    .join("\n\n");
+}
+
 function format(value: number): string {
   return value >= 100 ? count(value) : fixed(value, value >= 10 ? 1 : 2);
 }

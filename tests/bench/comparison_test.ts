@@ -6,7 +6,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { percentile } from "../../scripts/bench/cluster/measurements.ts";
 import { findPrograms } from "../../scripts/bench/cluster/systems.ts";
-import { compare, type Contender, describeRun, tables } from "../../scripts/bench/comparison.ts";
+import {
+  compare,
+  type Contender,
+  describeRun,
+  rangeTable,
+  tables,
+} from "../../scripts/bench/comparison.ts";
 import { runArguments } from "../../scripts/npm/runtimes.ts";
 import { PROJECT_ROOT } from "../../scripts/project_files.ts";
 import { TestProcess } from "../harness/process.ts";
@@ -44,6 +50,10 @@ integrationTest(
     const read = "| read | 200 (2.00) | – | 100 |";
     assert.deepEqual(rows("rate"), ["| write | 200 (0.50) | 400 | 100 |", read]);
     assert.deepEqual(rows("p99Ms"), ["| write | 200 (2.00) | 400 | 100 |", read]);
+    assert.deepEqual(rangeTable(results, "rate").replaceAll(/ +/g, " ").split("\n").slice(2), [
+      "| write | 100–900 | 400–400 | 100–100 |",
+      "| read | 100–900 | – | 100–100 |",
+    ]);
   },
 );
 

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { integer, list, subset } from "../../options.ts";
 import { PROJECT_ROOT } from "../../project_files.ts";
-import { compare, comparisonTask, describeRun, tables } from "../comparison.ts";
+import { compare, comparisonTask, report } from "../comparison.ts";
 import { goProgram } from "../go_program.ts";
 import { benchmark } from "./benchmark.ts";
 import { chart } from "./chart.ts";
@@ -51,12 +51,11 @@ const results = await compare(
   })),
   options.rounds,
 );
-const run = describeRun(results, directory);
-console.log(`${run}\n\n${tables(results)}`);
+console.log(report(results, directory));
 if (options.docs) {
   const page = readFileSync(PAGE, "utf8");
   if (!FIGURES.test(page)) throw new Error(`Cannot update ${PAGE}: the markers are missing`);
-  const figures = `\n${run}\n\n${tables(results, ["rate", "p99Ms"])}\n\n`;
+  const figures = `\n${report(results, directory, ["rate", "p99Ms"])}\n\n`;
   writeFileSync(PAGE, page.replace(FIGURES, figures));
   // The name of a baseline ends with its directory in parentheses.
   const current = results.filter(({ name }) => !name.endsWith(")"));

@@ -16,11 +16,10 @@ import {
   compare,
   comparisonTask,
   type Contender,
-  describeRun,
   type Figures,
   measureLoad,
+  report,
   type Round,
-  tables,
 } from "../comparison.ts";
 import { leaderOf, memberCommand, withMembers } from "./members.ts";
 
@@ -91,4 +90,4 @@ if (options.go) {
   );
 }
 const results = await compare(contenders, options.rounds);
-console.log(`${describeRun(results, options.directory)}\n\n${tables(results)}`);
+console.log(report(results, options.directory));

@@ -11,11 +11,10 @@ import { findBuilds, temporaryDirectory } from "../cluster/systems.ts";
 import {
   compare,
   comparisonTask,
-  describeRun,
   type Figures,
   measureLoad,
+  report,
   type Round,
-  tables,
 } from "../comparison.ts";
 import type { JsonProcess } from "../json_process.ts";
 import { leaderOf, memberCommand, withMembers } from "../library/members.ts";
@@ -78,4 +77,4 @@ const contenders = findBuilds(options.runtime, options.baseline).flatMap((build)
   }));
 });
 const results = await compare(contenders, options.rounds);
-console.log(`${describeRun(results, options.directory)}\n\n${tables(results)}`);
+console.log(report(results, options.directory));
