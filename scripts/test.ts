@@ -152,9 +152,11 @@ function main(): number {
     const jobs = availableParallelism() + (tier === "default" ? 1 : 0);
     const combined = combine(shared, runtime, directory, jobs);
     const args = [...runnerArguments(runtime, jobs), ...combined, ...isolated];
+    // Without a cache, Node strips the types from every module again in each process and worker.
+    const cache = runtime.name === "node" ? { NODE_COMPILE_CACHE: join(directory, "cache") } : {};
     const { status, error } = spawnSync(found.path, args, {
       stdio: "inherit",
-      env: { DENO_JOBS: String(jobs), ...process.env, FLAREDB_TEST_TIER: tier },
+      env: { DENO_JOBS: String(jobs), ...cache, ...process.env, FLAREDB_TEST_TIER: tier },
     });
     if (error) throw error;
     return status ?? 1;
