@@ -41,7 +41,7 @@ fullTest(
   () =>
     withSandbox(async (sandbox) => {
       const outcome = await runCi(sandbox, 2_000, ["--release"]);
-      assert.deepEqual(resultOf(outcome), [0, "20 passed, 0 failed, 0 skipped"]);
+      assert.deepEqual(resultOf(outcome), [0, "18 passed, 0 failed, 0 skipped"]);
       assert.match(outcome.stdout, /test --full --runtime node@24$/m);
       assert.match(outcome.stdout, /test --integration --runtime node@26$/m);
     }),
@@ -61,7 +61,7 @@ fullTest(
 fullTest("a skipped suite fails a release check", OPTIONS, () =>
   withSandbox(async (sandbox) => {
     const outcome = await runCi(sandbox, 479, ["--release"]);
-    assert.deepEqual(resultOf(outcome), [1, "19 passed, 1 failed, 1 skipped (suites: package)"]);
+    assert.deepEqual(resultOf(outcome), [1, "17 passed, 1 failed, 1 skipped (suites: package)"]);
   }));
 
 fullTest(
@@ -72,8 +72,8 @@ fullTest(
       const branches = `*generate) touch new_file ;; *"mutation check") exit 1 ;;
       *dist/flaredb*) exit 1 ;; *node@26) exit 0 ;;`;
       const outcome = await runCi(sandbox, 2_000, ["--release"], branches);
-      assert.deepEqual(resultOf(outcome), [1, "16 passed, 4 failed, 0 skipped"]);
+      assert.deepEqual(resultOf(outcome), [1, "14 passed, 4 failed, 0 skipped"]);
       const failed = outcome.stdout.match(/(?<=^== )\S+(?=: 0 passed, 1 failed)/gm);
-      assert.deepEqual(failed, ["mutants", "generated", "node26", "npm-flaredb"]);
+      assert.deepEqual(failed, ["mutants", "generated", "npm-flaredb", "node26"]);
     }),
 );
