@@ -284,7 +284,11 @@ fullTest(
       const { index } = await survivor.node.propose(command("a"), LONG);
       await stop(lost);
       const save = (stale: boolean) =>
-        saveBackup(survivor.node, cluster.path("backup"), { stale, timeoutMs: 100 });
+        saveBackup(
+          survivor.node,
+          cluster.path("backup"),
+          stale ? { ...LONG, stale } : { timeoutMs: 100 },
+        );
       await assert.rejects(save(false), { code: "TIMED_OUT" });
       assert.ok((await save(true)).index >= index);
       await stop(survivor);

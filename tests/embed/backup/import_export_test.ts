@@ -81,7 +81,7 @@ function fixtureOf(cluster: LoopbackCluster) {
       connection.close();
     },
     async start(options: Partial<OpenDatabaseOptions> = {}): Promise<Database> {
-      const db = await openDatabase({ data, ...options });
+      const db = await openDatabase({ data, requestTimeoutMs: 60_000, ...options });
       await cluster.adopt(Promise.resolve(db.node));
       return db.with({ timeoutMs: 60_000 });
     },

@@ -21,7 +21,7 @@ import {
 } from "./support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 import { sqlEntry } from "../../harness/sql_entry.ts";
-import { flaredb } from "../open/support.ts";
+import { elect, flaredb, NO_ELECTION_TIMEOUT } from "../open/support.ts";
 import { integrationTest } from "../../harness/tiers.ts";
 
 const LONG_LOG = { compaction: {} };
@@ -99,8 +99,12 @@ integrationTest(
       const before = await withSingleServer(1, path("old"), async (client) => {
         await client.put("a", "saved");
         await saveBackup(client, path("backup"));
-        const { id } = await client.leaseGrant(1);
-        await client.put("leased", "1", { lease: id });
+        // On a slow disk, the lease can expire before the put.
+        await until("a leased key", async () => {
+          const { id } = await client.leaseGrant(1);
+          return await client.put("leased", "1", { lease: id })
+            .catch((error) => assert.match(error.message, /lease not found/));
+        });
         await until("the expiry", async () => (await client.get("leased")).kvs.length === 0);
         await client.put("b", "later");
         const all = await client.get("", { prefix: true });
@@ -132,13 +136,19 @@ integrationTest(
     withLoopbackCluster({}, async (cluster) => {
       const indexes = [];
       for (const name of ["other", "shop"]) {
-        const options = { ...LONG_LOG, sessionClockMs: 3_600_000 };
-        const member = await start(cluster, sqlite(), name, 1, [1], options);
-        await member.node.propose(await member.command(name), LONG);
+        const member = await start(cluster, sqlite(), name, 1, [1], LONG_LOG);
+        const { node } = member;
+        // A tick appends the entry that publishes the build, which could follow the padding below.
+        await until("the published build", () => node.localReplica().builds().length > 0);
+        // `Database` would open a session, whose timers append entries too.
+        const schema = sqlEntry(["CREATE TABLE list (id INTEGER PRIMARY KEY, text TEXT)"]);
+        const insert = (text: string) => sqlEntry(["INSERT INTO list (text) VALUES (?)", text]);
+        await node.propose([{ ...schema, isBackground: true }], LONG);
+        await node.propose([insert(name)], LONG);
         // The number of entries that a start writes depends on timing.
-        while (member.node.status().lastIndex < 20) await member.node.propose([sqlEntry()], LONG);
-        indexes.push((await saveBackup(member.node, cluster.path("backup"), LONG)).index);
-        if (name === "shop") await write(member, 1);
+        while (node.status().lastIndex < 20) await node.propose([sqlEntry()], LONG);
+        indexes.push((await saveBackup(node, cluster.path("backup"), LONG)).index);
+        if (name === "shop") await node.propose([insert("0")], LONG);
         await stop(member);
       }
       assert.equal(indexes[0], indexes[1]);
@@ -231,15 +241,19 @@ integrationTest(
   "a replay neither applies nor silently drops a command that may be uncommitted",
   () =>
     withLoopbackCluster({}, async (cluster) => {
-      const old = await Promise.all(
-        [1, 2].map((id) => start(cluster, memory(), "shop", id, [1, 2])),
+      // A leader that steps down while its follower stops would not append the last command.
+      const [leader, follower] = await Promise.all(
+        [1, 2].map((id) => start(cluster, memory(), "shop", id, [1, 2], NO_ELECTION_TIMEOUT)),
       );
-      await write(old[0], 1);
-      const [leader, follower] = old[0].node.status().leaderNodeId === 1 ? old : old.toReversed();
+      await elect(leader.node, [follower.node]);
+      await write(leader, 1);
       const { index } = await saveBackup(leader.node, cluster.path("backup"), LONG);
       await stop(follower);
-      await assert.rejects(leader.node.propose(command("unknown"), { timeoutMs: 100 }));
+      const rejected = assert.rejects(leader.node.propose(command("unknown"), LONG));
+      await until("the stored command", () =>
+        leader.node.status().progress!.get(1)!.matchIndex > index);
       await stop(leader);
+      await rejected;
       const survivor = cluster.path(`shop-${leader.node.nodeId}`);
       const options = {
         from: { url: cluster.path("backup"), survivor: survivor },

@@ -11,7 +11,7 @@ import { checksumsOf } from "../../formats/checksums.ts";
 import { type LoopbackCluster, withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 import { ManualClock } from "../../harness/manual_cluster.ts";
 import { fullTest, integrationTest } from "../../harness/tiers.ts";
-import { until } from "../../harness/wait.ts";
+import { TIMEOUT_MS, until } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { flaredb } from "../open/support.ts";
 import { sqlCluster } from "./support.ts";
@@ -21,7 +21,7 @@ const USERS = ["CREATE TABLE users (name TEXT); INSERT INTO users VALUES ('ada')
 const names = async (db: Database) => (await db.run("SELECT name FROM users")).values.flat();
 
 async function start(cluster: LoopbackCluster, options: OpenDatabaseOptions): Promise<Database> {
-  const db = await openDatabase(options);
+  const db = await openDatabase({ requestTimeoutMs: TIMEOUT_MS, ...options });
   await cluster.adopt(Promise.resolve(db.node));
   return db;
 }

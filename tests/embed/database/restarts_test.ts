@@ -9,6 +9,7 @@ import { Database, openDatabase, type SqlClient, SqliteMachine } from "../../../
 import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 import { fullTest, integrationTest } from "../../harness/tiers.ts";
+import { TIMEOUT_MS } from "../../harness/wait.ts";
 import { withResource } from "../../harness/with_resource.ts";
 import { sqlCluster } from "./support.ts";
 
@@ -125,7 +126,7 @@ for (const [name, start] of Object.entries(OPENERS)) {
             assert.match(await waiting.promise, /waiting for the previous process/);
             await Promise.all([
               old.migrate(["CREATE TABLE t (a); INSERT INTO t VALUES (1)"]),
-              old.close(),
+              old.close({ drainMs: TIMEOUT_MS }),
             ]);
             await withResource(await next, async (db) => {
               assert.deepEqual((await db.run("SELECT a FROM t")).values, [[1]]);

@@ -12,6 +12,8 @@ export const MIGRATIONS = readMigrations(FOLDER);
 async function start(migrations: number) {
   const fixture = await sqlCluster();
   await fixture.db().migrate(MIGRATIONS.slice(0, migrations));
+  // The followers may still be migrating on their threads.
+  await Promise.all(fixture.all().map(({ node }) => node.read()));
   return { ...fixture, orm: (nodeId = 1) => drizzle(fixture.db(nodeId), { schema }) };
 }
 

@@ -564,8 +564,11 @@ fullTest(
         id: "b",
         voters: ["b"],
       });
-      // A running cluster stops a restored replica that it still lists.
+      // If b was the leader, a removal that is forwarded to it would be lost.
+      await a.read(LONG);
+      // A running member stops a restored replica that it still lists.
       await a.remove("b", LONG);
+      for (const name of "ac") await replicas.lists(name, "ac");
       const b = await start("b");
       await replicas.expect("b", "b");
 

@@ -1,8 +1,7 @@
 /** Failover of embedded nodes over gRPC. */
 
 import assert from "node:assert/strict";
-import { until } from "../../harness/wait.ts";
-import { LONG } from "./support.ts";
+import { elect, LONG, NO_ELECTION_TIMEOUT } from "./support.ts";
 import { withLoopbackCluster } from "../../harness/loopback_cluster.ts";
 import { integrationTest } from "../../harness/tiers.ts";
 
@@ -10,18 +9,9 @@ integrationTest(
   "a leader that ends is replaced without an election timeout",
   () =>
     withLoopbackCluster({ initial: [1, 2, 3] }, async ({ start }) => {
-      // No timeout can elapse during the test.
-      const nodes = await Promise.all([1, 2, 3].map((id) => start(id, { electionTick: 100_000 })));
+      const nodes = await Promise.all([1, 2, 3].map((id) => start(id, NO_ELECTION_TIMEOUT)));
       const [leader, follower] = nodes;
-      await until(
-        "the first leader",
-        () => {
-          if (leader.status().role !== "candidate") leader.campaign();
-          return nodes.every((node) => node.status().leaderNodeId === 1);
-        },
-        undefined,
-        100,
-      );
+      await elect(leader, nodes.slice(1));
       const { term } = await follower.propose(new Uint8Array(1), LONG);
       await Promise.all(nodes.map((node) => node.read(LONG)));
       await leader.stop({ handoverMs: 0 });

@@ -12,9 +12,9 @@ import {
 import { MemoryNetwork } from "../../../src/api/transport.ts";
 import { MemoryDisk, MemoryNodeStorage } from "../../../src/storage/memory.ts";
 import { ManualClock } from "../../harness/manual_cluster.ts";
+import { TIMEOUT_MS } from "../../harness/wait.ts";
 
 const STEP_MS = 5;
-const STEPS_MAX = 1_000_000;
 
 export const addressOf = (name: string) => `127.0.0.1:${7000 + name.charCodeAt(0)}`;
 
@@ -84,8 +84,10 @@ export class MemoryReplicas {
 
   /** Advances the clock until a condition holds. */
   async until(condition: () => boolean): Promise<void> {
-    for (let step = 0; !condition(); step++) {
-      if (step === STEPS_MAX) assert.fail(`timed out waiting for ${condition}`);
+    // `initCluster` pauses in real time, in which a fast runtime could use up a limit on steps.
+    const deadline = performance.now() + TIMEOUT_MS;
+    while (!condition()) {
+      if (performance.now() > deadline) assert.fail(`timed out waiting for ${condition}`);
       this.clock.advance(STEP_MS);
       await setImmediate();
     }

@@ -1,9 +1,25 @@
 /** An in-process CLI and certificates for tests of embedded nodes. */
 import { join } from "node:path";
+import type { Node } from "../../../mod.ts";
+import { until } from "../../harness/wait.ts";
 import { runCommandLine } from "../../../src/server/cli/command_line.ts";
 import { FakeTerminal } from "../../server/cli/fake_terminal.ts";
 
 export const LONG = { timeoutMs: 60_000 };
+
+/** Options with which no election timeout elapses during a test. `elect` chooses the leader. */
+export const NO_ELECTION_TIMEOUT = { electionTick: 100_000 };
+
+type Voter = Pick<Node, "nodeId" | "status" | "campaign">;
+
+/** Lets a node campaign until it and its followers know that it leads. */
+export async function elect(leader: Voter, followers: readonly Voter[]): Promise<void> {
+  const isElected = () => {
+    if (leader.status().role !== "candidate") leader.campaign();
+    return [leader, ...followers].every((node) => node.status().leaderNodeId === leader.nodeId);
+  };
+  await until("the first leader", isElected, undefined, 100);
+}
 
 /** Runs a CLI command and returns its exit code and combined output. */
 export async function flaredb(...args: string[]): Promise<{ code: number; text: string }> {

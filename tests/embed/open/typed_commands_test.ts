@@ -9,7 +9,12 @@ import { SILENT_LOGGER } from "../../../src/raft/mod.ts";
 import { integrationTest } from "../../harness/tiers.ts";
 
 const VALUE = { at: new Date(5), ratio: NaN, ids: new Set([1n]), note: undefined };
-const OPTIONS = { size: 1, logger: SILENT_LOGGER, compaction: { entriesMax: 8, keepEntries: 0 } };
+const OPTIONS = {
+  size: 1,
+  requestTimeoutMs: 60_000,
+  logger: SILENT_LOGGER,
+  compaction: { entriesMax: 8, keepEntries: 0 },
+};
 
 function fail(): never {
   throw Object.assign(new RangeError("no seat is left"), { code: "SOLD_OUT" });

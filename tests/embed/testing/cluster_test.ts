@@ -120,6 +120,7 @@ integrationTest(
     const production = { id: 7, data: "/", members: { 7: "db:1" }, listen: "0.0.0.0:1", admin: {} };
     const terms: number[] = [];
     const cluster = await TestCluster.open({
+      ...OPTIONS,
       ...production,
       size: 1,
       limits: { commandBytesMax: 8 },
