@@ -6,6 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { restoreBackup } from "../../src/api/backup.ts";
+import { openDatabase } from "../../src/api/sqlite.ts";
 import * as backup from "../../src/server/api/backup.ts";
 import { EtcdClient } from "../../src/server/api/etcd.ts";
 import { RAFT_SERVICE } from "../../src/transport/grpc/service.ts";
@@ -29,6 +30,7 @@ import {
   SAVED,
   TAIL,
 } from "./machines.ts";
+import { FACTS_SQL, SQL_MIGRATIONS } from "./sql.ts";
 import { integrationTest } from "../harness/tiers.ts";
 
 const WAIT = { timeoutMs: 60_000 };
@@ -99,7 +101,35 @@ for (const release of readdirSync(FIXTURES)) {
     );
   }
 
+  /** Checks that the replay in `data` yields the recorded rows, including random values and times. */
+  const checkSql = async (name: string, data: string) =>
+    await withResource(await openDatabase({ data, ...options }), async (opened) => {
+      const db = opened.with(WAIT);
+      const rows = readFixture<Record<string, unknown[]>>(release, "sql.json")[name];
+      assert.deepEqual((await db.all(FACTS_SQL)).map((row) => ({ ...row })), rows);
+      assert.deepEqual(await db.migrate(SQL_MIGRATIONS), []);
+      const deleted = await db.transaction(async (tx) =>
+        (await tx.run("DELETE FROM facts")).changes
+      );
+      assert.equal(deleted, rows.length);
+    });
+
+  integrationTest(
+    `${release}: the SQL database replays every kind of entry`,
+    () => withDirectory((directory) => checkSql("sql", copyFixture(release, "sql", directory))),
+  );
+
   for (const [name, key] of Object.entries(CONTINUOUS)) {
+    integrationTest(
+      `${release}: the SQL database's ${name} backup is restored with its log`,
+      () =>
+        withDirectory(async (data) => {
+          const from = { url: join(FIXTURES, release, `sql-${name}`), key };
+          await restoreBackup({ from, data, id: 1, voters: [1] });
+          await checkSql(`sql-${name}`, data);
+        }),
+    );
+
     integrationTest(
       `${release}: the ${name} backup is restored with its log`,
       () =>

@@ -26,6 +26,7 @@ import {
   SAVED,
   TAIL,
 } from "./machines.ts";
+import { recordSql } from "./sql.ts";
 
 const COMPACTION = { entriesMax: 8, keepEntries: 0, laggingEntriesMax: 1 };
 const release = process.argv[2];
@@ -83,6 +84,7 @@ for (const [name, open] of Object.entries(EMBEDDED)) {
 fs.writeFileSync(join(root, "manifest.json"), JSON.stringify(manifest));
 
 await recordContinuous(root);
+await recordSql(root);
 
 const store = join(root, "store");
 await withResource(await openStore(store, COMPACTION), async ({ endpoints, ready }) => {

@@ -210,3 +210,27 @@ for (
       }),
   );
 }
+
+for (
+  const [kind, pattern] of Object.entries({
+    head: /\.head$/,
+    "full backup": /\/full\//,
+    segment: /\/log\//,
+  })
+) {
+  test(`a continuous backup with a newer ${kind} is not restored`, () =>
+    withDirectory(async (directory) => {
+      const from = copyFixture(RELEASE, "sql-continuous", directory);
+      const path = join(from, Object.keys(checksumsOf(from)).findLast((it) => pattern.test(it))!);
+      // The preamble has the version at byte 8, and its checksum at byte 49.
+      const object = readFileSync(path).fill(99, 8, 9);
+      createHash("sha256").update(object.subarray(0, 49)).digest().copy(object, 49, 0, 16);
+      writeFileSync(path, object);
+      const before = checksumsOf(directory);
+      await assert.rejects(
+        restoreBackup({ from, data: join(directory, "data"), id: 1, voters: [1] }),
+        /has version 99; run the release that wrote it/,
+      );
+      assert.deepEqual(checksumsOf(directory), before);
+    }));
+}
