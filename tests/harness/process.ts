@@ -132,3 +132,8 @@ export function killPid(pid: number, signal: Signal = "SIGKILL"): void {
     // The process has already exited.
   }
 }
+
+/** Returns the rest of each output line that starts with `prefix`. */
+export function printed({ lines }: TestProcess, prefix: string): string[] {
+  return lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length));
+}

@@ -3,18 +3,13 @@ import assert from "node:assert/strict";
 import { execPath, versions as runtime } from "node:process";
 import { fileURLToPath } from "node:url";
 import { allocateMembers, ProcessCluster } from "../harness/process_cluster.ts";
-import type { TestProcess } from "../harness/process.ts";
+import { printed, type TestProcess } from "../harness/process.ts";
 import { fullTest } from "../harness/tiers.ts";
 import { until } from "../harness/wait.ts";
 import { withSandbox } from "./support.ts";
 
 const SERVICE = fileURLToPath(new URL("./upgrade_service.ts", import.meta.url));
 const RUN = runtime.deno === undefined ? [] : ["run", "--quiet", "-A"];
-
-/** Returns the rest of each output line that starts with `prefix`. */
-function printed({ lines }: TestProcess, prefix: string): string[] {
-  return lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length));
-}
 
 fullTest(
   "a rolling upgrade under load survives a rollback and a member that is down",
