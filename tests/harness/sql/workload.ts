@@ -59,6 +59,8 @@ export interface Operation {
 
 /** The process in which an operation runs. */
 export interface Caller {
+  /** Whether its member has joined after the first migration, and so has started without tables. */
+  readonly hasJoined?: boolean;
   sleep(delayMs: number): Promise<void>;
   /** Reports an attempt that has seen a mix of states. */
   mixed(problem: string): void;
@@ -101,7 +103,12 @@ async function dispatch(db: Database, operation: Operation, caller: Caller): Pro
     case "queries": {
       const [keys, mayBeStale] = [[...ACCOUNTS, counter], random.hits(300)];
       const results = await db.with({ consistency: mayBeStale ? "local" : "linearizable" })
-        .batch(keys.map((key) => ({ sql: GET_SQL, args: [key] })));
+        .batch(keys.map((key) => ({ sql: GET_SQL, args: [key] })))
+        .catch((error) => {
+          // A local read does not wait for the member's first snapshot.
+          if (!(mayBeStale && caller.hasJoined && /no such table/.test(error.message))) throw error;
+        });
+      if (results === undefined) return { type: "failed", code: "SQLITE_ERROR" };
       const steps = keys.map((key, at): Step => ["get", key, 0, Number(results[at].values[0][0])]);
       return { type: "observed", steps, mayBeStale };
     }

@@ -19,6 +19,7 @@ import { type Operation, perform } from "../../sql/workload.ts";
 /** The database's options, and the port for calls. */
 export interface MemberSettings extends OpenDatabaseOptions {
   readonly port: number;
+  readonly hasJoined: boolean;
 }
 
 /** The calls that a member serves. */
@@ -33,7 +34,7 @@ const logger = { debug() {}, info: log("info"), warn: log("warn"), error: log("e
 // A member must not outlive a test that was killed.
 process.stdin.on("end", () => process.exit(1)).resume();
 
-const { port, ...options }: MemberSettings = JSON.parse(process.argv[2]);
+const { port, hasJoined, ...options }: MemberSettings = JSON.parse(process.argv[2]);
 const observer = { removed: () => process.exit(EXIT_REMOVED) };
 const db = await openDatabase({ ...options, logger, observer });
 const { node } = db;
@@ -44,10 +45,12 @@ void node.stopped.then((error) => {
   process.exit(error === undefined ? 0 : 1);
 });
 
+const caller = { sleep, mixed: logger.error, hasJoined };
+
 const METHODS = {
   migrate: () => db.migrate([SCHEMA]),
   perform: (operation: Operation, timeoutMs: number) =>
-    perform(db.with({ timeoutMs }), operation, { sleep, mixed: logger.error }).catch((cause) => {
+    perform(db.with({ timeoutMs }), operation, caller).catch((cause) => {
       throw new Error(`operation ${operation.id} failed unexpectedly: ${cause}`, { cause });
     }),
   contents: async () => (await db.batch(CONTENTS_SQL)).map(({ values }) => values),

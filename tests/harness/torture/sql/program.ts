@@ -45,6 +45,7 @@ export const SQL_PROGRAM: MemberProgram = {
       address: peer,
       listen: slot.listen,
       port: Number(slot.client.split(":")[1]),
+      hasJoined: joins,
       tickMs: TICK_MS,
       compaction: {
         entriesMax: LOG_ENTRIES_MAX,
