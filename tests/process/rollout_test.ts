@@ -78,7 +78,9 @@ fullTest(
           dbs.push(await openDatabase(optionsOf(id)));
           await dbs[at].get("SELECT 1");
         }
-        assert.deepEqual(printed(all, "migrated"), ["1", "2"]);
+        // The first three race. One that retries after an election cannot tell that it has lost.
+        assert.deepEqual(new Set(printed(all.slice(0, 3), "migrated")), new Set(["1"]));
+        assert.deepEqual(printed(all.slice(3), "migrated"), ["2"]);
         for (const db of dbs) {
           assert.deepEqual(await storedKeys(db), printed(all, ...KINDS).sort());
           const tagged = await db.all("SELECT key FROM orders WHERE tag = 'new'");

@@ -52,9 +52,10 @@ integrationTest(
       assert.ok((await run(`${root}/old`, "restart")).includes(blamed));
 
       const [data, file] = [`${root}/recovered`, `${root}/before.backup`];
-      const recover = (toIndex: number) =>
-        recoverCluster([inspectSurvivor(`${root}/old/2`)], data, { toIndex });
-      await assert.rejects(recover(Number(index) - 2), /already includes/);
+      const survivor = inspectSurvivor(`${root}/old/2`);
+      const recover = (toIndex: number) => recoverCluster([survivor], data, { toIndex });
+      // An election can put an entry between the last applied write and the runaway one.
+      await assert.rejects(recover(survivor.region.appliedIndex! - 1), /already includes/);
       await assert.rejects(recover(10_000), /its log ends/);
       const command = ["recover", `${root}/old/2`, `--to-index=${Number(index) - 1}`];
       const { text } = await flaredb(...command);

@@ -48,8 +48,16 @@ export const REQUEST_CASES: Cases = {
     const failed = await failedRequest();
     assert.match(failed.message, /not today/);
     assert.equal(failed.mayHaveArrived, true);
-    b.recorder.respond = () => new Promise(() => {});
-    assert.equal((await failedRequest(500)).mayHaveArrived, true, "a late response");
+    // On a busy machine, a short timeout can expire before the request is sent.
+    for (let timeoutMs = 500, hasArrived = false; !hasArrived; timeoutMs *= 2) {
+      assert.ok(timeoutMs < 60_000, "the request must reach the handler");
+      b.recorder.respond = () => {
+        hasArrived = true;
+        return new Promise(() => {});
+      };
+      const { mayHaveArrived } = await failedRequest(timeoutMs);
+      if (hasArrived) assert.equal(mayHaveArrived, true, "a late response");
+    }
     const pending = failedRequest();
     await a.transport.close();
     await pending;

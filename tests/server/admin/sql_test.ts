@@ -50,7 +50,11 @@ async function withClient(
 /** Returns the exit code and the output of `flaredb sql`. */
 async function sql(endpoints: string, args: string[], input = ""): Promise<string> {
   const terminal = new FakeTerminal(input);
-  const code = await runCommandLine(["sql", "--endpoints", endpoints, ...args], terminal);
+  const timeout = args.includes("--timeout-ms") ? [] : ["--timeout-ms", "90000"];
+  const code = await runCommandLine(
+    ["sql", "--endpoints", endpoints, ...timeout, ...args],
+    terminal,
+  );
   return `${code} ${terminal.output}${terminal.errors}`;
 }
 

@@ -35,7 +35,8 @@ fullTest(
         });
       const [init] = await Promise.all([flaredb("init", url(1)), ...[0, 1, 2, 3].map(start)]);
       assert.equal(init.code, 0, init.text);
-      const client = new EtcdClient({ endpoints: servers[0].endpoints });
+      const client = new EtcdClient({ endpoints: servers[0].endpoints, timeoutMs: 60_000 });
+      const connection = ["--endpoints", servers[0].endpoints[0], "--timeout-ms", "60000"];
       const voters = (expected: string) =>
         until(`the voters ${expected}`, async () => {
           const { members } = await client.memberList();
@@ -52,7 +53,8 @@ fullTest(
         await voters("0123");
 
         const [backup, { data }] = [join(directory, "backup.db"), servers[2]];
-        await flaredb("snapshot", "save", backup, "--endpoints", servers[0].endpoints[0]);
+        const saved = await flaredb("snapshot", "save", backup, ...connection);
+        assert.equal(saved.code, 0, saved.text);
         await servers[2].stop();
         rmSync(data, { recursive: true });
         await flaredb("snapshot", "restore", backup, "--data-dir", data, "--name", "db-2");
@@ -62,13 +64,7 @@ fullTest(
         await voters("0123");
         assert.ok(existsSync(join(data, "superseded-1", "kv.db")));
 
-        const { code, text } = await flaredb(
-          "member",
-          "remove",
-          "db-3",
-          "--endpoints",
-          servers[0].endpoints[0],
-        );
+        const { code, text } = await flaredb("member", "remove", "db-3", ...connection);
         assert.equal(code, 0, text);
         assert.equal((await servers[3].stopped)?.code, "MEMBER_REMOVED");
         await servers[3].stop();

@@ -347,6 +347,8 @@ fullTest(
         await saveBackup(client, file);
       });
       await a.stop();
+      // A write that is forwarded to the stopped leader is not retried. A read waits for the next.
+      assert.equal(await valueAt(b, "k"), "old");
       await call(b.endpoints, (client) => client.put("k", "new"));
       const initialCluster = list("a", "b", "c");
       const survivor = inspectSurvivor(a.data);

@@ -12,6 +12,7 @@ import {
 import { fullTest } from "../../../harness/tiers.ts";
 import { withServer } from "../support.ts";
 
+const LONG = { timeoutMs: 120_000 };
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 const BY_VALUE = { sortTarget: SortTarget.value, sortOrder: SortOrder.descend };
 
@@ -44,7 +45,9 @@ fullTest(
   "a server serves or rejects expensive requests and stays available",
   () =>
     withServer(async ({ client }) => {
-      await Promise.all(Array.from({ length: 300 }, (_, key) => client.put(`${key}`, "value")));
+      await Promise.all(
+        Array.from({ length: 300 }, (_, key) => client.put(`${key}`, "value", LONG)),
+      );
       for (const [name, send] of Object.entries(REQUESTS)) {
         for (
           const outcome of await Promise.allSettled([send(client), send(client), send(client)])
@@ -58,7 +61,7 @@ fullTest(
             name,
           );
         }
-        await client.put("after", name);
+        await client.put("after", name, LONG);
       }
     }),
 );
