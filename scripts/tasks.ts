@@ -81,7 +81,11 @@ export const TASKS: Readonly<Record<string, Task>> = {
   },
   "build:npm": {
     main: run("scripts/npm/main.ts", "--check"),
-    subcommands: { size: [run("scripts/npm/size.ts")], images: [run("scripts/images/main.ts")] },
+    subcommands: {
+      size: [run("scripts/npm/size.ts")],
+      tutorial: [run("scripts/npm/tutorial.ts")],
+      images: [run("scripts/images/main.ts")],
+    },
   },
   bench: {
     subcommands: {

@@ -1,7 +1,7 @@
 /**
  * Tests the packed tarballs end to end: lints and installs them, compiles a consumer, runs a cluster
- * and a server on every runtime, runs `npx flaredb dev`, and checks the sizes of the library and the
- * core bundle. Needs the npm registry.
+ * and a server on every runtime, runs `npx flaredb dev` and the tutorial, and checks the sizes of
+ * the library and the core bundle. Needs the npm registry.
  *
  * @module
  */
@@ -31,7 +31,8 @@ import {
   THREE_NODES_LINES,
   writeConsumer,
 } from "./consumer.ts";
-import { findRuntime, runArguments, type Runtime, RUNTIMES } from "./runtimes.ts";
+import { pathOf, runArguments, type Runtime, RUNTIMES } from "./runtimes.ts";
+import { checkTutorial } from "./tutorial.ts";
 
 const PUBLINT = "publint@0.3.25";
 const ARE_THE_TYPES_WRONG = "@arethetypeswrong/cli@0.18.5";
@@ -89,6 +90,7 @@ export async function checkPackages(directory: string): Promise<void> {
     }
     await queryBuilders(consumer, node);
     await dev(consumer, node);
+    await checkTutorial(temporary);
     const { line, problem } = measureCore();
     if (problem !== undefined) throw new Error(problem);
     reportPassed(line);
@@ -263,12 +265,6 @@ function signalGroup(child: ChildProcess, signal: "SIGINT" | "SIGKILL"): void {
   } catch {
     // The process has already exited.
   }
-}
-
-function pathOf(runtime: Runtime): string {
-  const found = findRuntime(runtime);
-  if ("missing" in found) throw new Error(found.missing);
-  return found.path;
 }
 
 function reportPassed(text: string): void {

@@ -57,6 +57,13 @@ export function findRuntime(runtime: Runtime): { path: string } | { missing: str
   };
 }
 
+/** Returns the path of a runtime's executable, or throws if it is unavailable. */
+export function pathOf(runtime: Runtime): string {
+  const found = findRuntime(runtime);
+  if ("missing" in found) throw new Error(found.missing);
+  return found.path;
+}
+
 /** Returns the runtime of this process. */
 export function currentRuntime(): Runtime {
   const { deno, bun, node } = process.versions as Record<string, string | undefined>;
