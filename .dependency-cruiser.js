@@ -108,11 +108,15 @@ const MODULES = {
     ["base", "proto", "pki/client_name.ts", "client_port", "channel", "kv"],
     ["@opentelemetry/api", "jose", "lru-cache", "p-limit", "prom-client", "protobufjs"],
   ),
-  "server/admin": server(["base", "proto", "client_port", "etcd"]),
+  "server/admin": server(["base", "proto", "client_port", "etcd", "dashboard"]),
   "server/sql_client": server(["base", "proto", "channel", "etcd/client/mod.ts"]),
   "server/dashboard/ui": {
     // The page is bundled for browsers, which cannot load the internal entry points.
-    imports: ["server/dashboard/member_reports.ts", "raft/quorum/majority.ts"],
+    imports: [
+      "server/dashboard/member_reports.ts",
+      "server/dashboard/service_report.ts",
+      "raft/quorum/majority.ts",
+    ],
     packages: ["diff", "preact"],
     portable: true,
   },
@@ -176,6 +180,7 @@ const ENTRY_POINTS = [
   "server/etcd/member/node_membership.ts",
   "server/dashboard/member_reports.ts",
   "server/dashboard/routes.ts",
+  "server/dashboard/service_report.ts",
   "server/assembly/options.ts",
   "server/assembly/initial_cluster.ts",
   "server/assembly/security.ts",

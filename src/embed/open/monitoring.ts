@@ -33,7 +33,7 @@ export interface AdminTarget {
   readonly node: Node;
   /** Whether the node was opened with `openMultiRegion`. */
   readonly isMultiRegion: boolean;
-  /** Returns whether a multi-region node has a connection to another node. */
+  /** Returns whether the node has a connection to another node. */
   readonly isConnected: (nodeId: number) => boolean;
   /** Returns the divergence findings of all regions. */
   readonly divergences: () => Divergence[];

@@ -22,6 +22,8 @@ import type { Node, RequestOptions } from "../../api/node.ts";
 import { ConfigError, type Logger } from "../../api/raft.ts";
 import type { Certificates, CertificateSource } from "../../api/transport_grpc.ts";
 import { multiRegionView } from "./multi_region.ts";
+import { serviceRoutes } from "../dashboard/routes.ts";
+import { serviceReportOf } from "./report.ts";
 import { addSqlMethods } from "./sql_service.ts";
 import { urlsOf } from "../base/urls.ts";
 
@@ -72,7 +74,7 @@ const OPTION_NAMES: OptionNames<AdminPortOptions> = {
 /**
  * Creates the `admin` option of `open`, `openDatabase` or `openMultiRegion`. The port serves
  * `flaredb status`, `member`, `doctor`, `sql` and `snapshot save`, and `/metrics`, `/livez` and
- * `/readyz` over HTTP. It closes with the node.
+ * `/readyz` over HTTP, with a read-only dashboard at `/`. It closes with the node.
  *
  * @throws ConfigError if an address is invalid or unprotected.
  */
@@ -107,12 +109,16 @@ async function serve(
   });
   const dataBytes = () =>
     data === undefined ? 0 : fileBytes(data) + fileBytes(join(data, "snapshots"));
-  const close = await serveAdmin({
-    ...(isMultiRegion ? multiRegionView(target, urlsOf(address, certificates !== undefined)) : {
+  const view = isMultiRegion
+    ? multiRegionView(target, urlsOf(address, certificates !== undefined))
+    : {
       node,
       members: () => membersOf(node, settings()),
       membership: membershipOf(node, settings()),
-    }),
+    };
+  const close = await serveAdmin({
+    ...view,
+    paths: serviceRoutes(cluster, node.nodeId, () => serviceReportOf(target, view)),
     clusterId: cluster,
     listen,
     tls: certificates === undefined ? "insecure" : { certificates, clientNames },

@@ -1,6 +1,6 @@
 /**
- * Dashboard routes on the client port: the HTML at `/` and member state at `/ui/members`. The
- * latter requires a user if authentication is enabled.
+ * Dashboard routes of the client and admin ports: the HTML at `/` and member state at
+ * `/ui/members`. On the client port, the latter requires a user if authentication is enabled.
  *
  * @module
  */
@@ -10,6 +10,7 @@ import { gzipSync } from "node:zlib";
 import type { HttpHandler } from "../etcd/mod.ts";
 import type { Node } from "../../api/node.ts";
 import type { MemberReports } from "./member_reports.ts";
+import type { ServiceReport } from "./service_report.ts";
 
 /** Dashboard options. */
 export interface DashboardOptions {
@@ -24,15 +25,8 @@ export function dashboardRoutes(
   node: Node,
   memberReports: MemberReports,
 ): Record<string, HttpHandler> {
-  let page: ReturnType<typeof loadPage> | undefined;
   return {
-    "/": async ({ method, metadata, reserve }) => {
-      if (method !== "GET" && method !== "HEAD") return { status: 405, body: "" };
-      const { plain, gzip } = await (page ??= loadPage(control));
-      const response = /\bgzip\b/.test(String(metadata["accept-encoding"])) ? gzip : plain;
-      await reserve(response.body.length);
-      return response;
-    },
+    "/": pageHandler(control),
     "/ui/members": async ({ reserve }) => {
       const members = node.members();
       await reserve(members.length * REPORT_BYTES);
@@ -41,6 +35,40 @@ export function dashboardRoutes(
       const body = JSON.stringify({ clusterId, nodeId: node.nodeId, voters, control, reports });
       return { status: 200, headers: { ...HEADERS, "content-type": "application/json" }, body };
     },
+  };
+}
+
+/** Returns the handlers of an embedded service's read-only dashboard, keyed by path. */
+export function serviceRoutes(
+  clusterId: string,
+  nodeId: number,
+  report: () => ServiceReport,
+): Record<string, HttpHandler> {
+  return {
+    "/": pageHandler(undefined),
+    "/ui/members": async ({ method, reserve }) => {
+      if (method !== "GET" && method !== "HEAD") return { status: 405, body: "" };
+      await reserve(REPORT_BYTES);
+      const body = JSON.stringify({
+        clusterId,
+        nodeId,
+        voters: [],
+        reports: [],
+        service: report(),
+      });
+      return { status: 200, headers: { ...HEADERS, "content-type": "application/json" }, body };
+    },
+  };
+}
+
+function pageHandler(control: string | undefined): HttpHandler {
+  let page: ReturnType<typeof loadPage> | undefined;
+  return async ({ method, metadata, reserve }) => {
+    if (method !== "GET" && method !== "HEAD") return { status: 405, body: "" };
+    const { plain, gzip } = await (page ??= loadPage(control));
+    const response = /\bgzip\b/.test(String(metadata["accept-encoding"])) ? gzip : plain;
+    await reserve(response.body.length);
+    return response;
   };
 }
 

@@ -6,7 +6,7 @@
  */
 
 import { REMOTE_REQUEST_BYTES_MAX } from "../../api/internal.ts";
-import { GrpcServer, SMALL_REQUEST_BYTES } from "../client_port/mod.ts";
+import { GrpcServer, type HttpHandler, SMALL_REQUEST_BYTES } from "../client_port/mod.ts";
 import { VERSION } from "../base/version.ts";
 import { EMBEDDED_SUFFIX } from "./protocol/embedded.ts";
 import { memberMetrics } from "./http/metrics.ts";
@@ -42,6 +42,8 @@ export interface AdminServerOptions extends
   > {
   /** Returns the size of the node's data in bytes. */
   readonly dataBytes: () => number;
+  /** Further HTTP handlers, keyed by path. */
+  readonly paths?: Readonly<Record<string, HttpHandler>>;
   /** Registers further methods. */
   readonly addMethods?: (handlers: MemberHandlers) => void;
   /** Opens a backup of the local state, which `signal` cancels. */
@@ -76,14 +78,16 @@ export async function serveAdmin(given: AdminServerOptions): Promise<() => Promi
   );
   const name = `flaredb: ${options.regions ? "a multi-region" : "an embedded"} node`;
   addUnimplemented(handlers.methods, name);
+  const monitoring = monitoringHandler(handlers, {
+    read: () => options.node.status(),
+    alarms: () => [],
+    metrics: () => memberMetrics(options, server.counts()),
+  });
+  const paths = new Map(Object.entries(options.paths ?? {}));
   const server: GrpcServer = new GrpcServer({
     tls: serverTls(options),
     methods: handlers.methods,
-    http: monitoringHandler(handlers, {
-      read: () => options.node.status(),
-      alarms: () => [],
-      metrics: () => memberMetrics(options, server.counts()),
-    }),
+    http: (request) => (paths.get(request.url.pathname) ?? monitoring)(request),
     isKnownAs: (name, path) => isServedAs(name, path, options),
     statusOf: (error) => handlers.statusOf(error),
     limits: { messageBytesMax: REMOTE_REQUEST_BYTES_MAX + SMALL_REQUEST_BYTES },

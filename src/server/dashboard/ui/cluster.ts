@@ -6,6 +6,7 @@
  */
 
 import type { MemberReport } from "../member_reports.ts";
+import type { ServiceReport } from "../service_report.ts";
 import { call, route, send, sleep } from "./api.ts";
 import { type Calls, Meter } from "./meter.ts";
 
@@ -47,12 +48,16 @@ interface MembersResponse {
   readonly nodeId: number;
   readonly voters: readonly number[];
   readonly control?: string;
+  /** Sent by an admin port, which leaves `voters` and `reports` empty. */
+  readonly service?: ServiceReport;
   readonly reports: readonly { nodeId: number; ageMs: number; report?: MemberReport }[];
 }
 
 /** The state that all views share. */
 export class Cluster {
   clusterId = "";
+  /** Set if an embedded service serves the dashboard. It has no keys and no JSON gateway. */
+  service: ServiceReport | undefined;
   /** ID of the node that served the dashboard. */
   homeId = 0;
   /** ID of the node that currently handles the dashboard's requests; 0 if none is reachable. */
@@ -141,8 +146,11 @@ export class Cluster {
 
   async #request(): Promise<MembersResponse> {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
-    if (this.#polls++ % 5 === 0) void this.#requestStatus().catch(() => {});
-    return await (await send("/ui/members", undefined, signal)).json();
+    const response: MembersResponse = await (await send("/ui/members", undefined, signal)).json();
+    if (response.service !== undefined) {
+      this.addresses = response.service.members.flatMap(({ url }) => url ?? []);
+    } else if (this.#polls++ % 5 === 0) void this.#requestStatus().catch(() => {});
+    return response;
   }
 
   async #requestStatus(): Promise<void> {
@@ -170,9 +178,9 @@ export class Cluster {
   }
 
   #update(response: MembersResponse, processes: Map<number, MemberView["process"]>): void {
-    const { clusterId, nodeId, voters, reports } = response;
+    const { clusterId, nodeId, voters, reports, service } = response;
     this.homeId ||= nodeId;
-    Object.assign(this, { clusterId, nodeId, voters });
+    Object.assign(this, { clusterId, nodeId, voters, service });
     const before = new Map(this.members.map((member) => [member.nodeId, member]));
     this.members = reports.map(({ nodeId, ageMs, report }) => {
       const process = processes.get(nodeId);
@@ -193,7 +201,8 @@ export class Cluster {
       ...this.samples.filter(({ at }) => at > now - (SECONDS_SHOWN + 5) * 1000),
       { at: now, ...this.#meter.read(reports) },
     ];
-    const lastIndex = Math.max(0, ...reports.map(({ report }) => report?.lastIndex ?? 0));
+    const lastIndex = service?.raft?.commitIndex ??
+      Math.max(0, ...reports.map(({ report }) => report?.lastIndex ?? 0));
     this.growth = lastIndex - (this.lastIndex || lastIndex);
     this.lastIndex = lastIndex;
     this.#addElections(reports.flatMap(({ report }) => report?.elections ?? []));

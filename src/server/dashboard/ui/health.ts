@@ -5,6 +5,7 @@
  */
 
 import type { Cluster, MemberView } from "./cluster.ts";
+import type { ServiceReport } from "../service_report.ts";
 import { majorityOf } from "../../../raft/quorum/majority.ts";
 
 /** A health summary: severity, headline and explanation. */
@@ -31,6 +32,7 @@ export function healthOf(cluster: Cluster): Health {
       text: "Showing the last known state. Other members may still be available:",
     };
   }
+  if (cluster.service !== undefined) return serviceHealthOf(cluster.service, nodeId);
   if (members.some(({ isReachable }) => isReachable === undefined)) {
     return { kind: "unknown", title: "Connecting…", text: "Some members have not responded yet." };
   }
@@ -90,6 +92,32 @@ export function healthOf(cluster: Cluster): Health {
       ? `${leaderText} and the only member.`
       : `${leaderText} and all ${members.length} members are reachable. ${tolerance}`,
   };
+}
+
+/** Only the leader of an embedded service knows enough to call the whole cluster healthy. */
+function serviceHealthOf({ members, problems, raft }: ServiceReport, nodeId: number): Health {
+  if (raft?.leaderNodeId === 0) {
+    return {
+      kind: "bad",
+      title: "No leader: this member cannot write",
+      text: "Writes resume once it reaches a majority of the voters and they elect a leader.",
+    };
+  }
+  const isLeader = raft?.leaderNodeId === nodeId;
+  let text = "This page covers the regions on this node.";
+  if (isLeader) text = "This member is the leader.";
+  else if (raft) text = "The leader's dashboard shows the state and lag of the other members.";
+  if (problems.length > 0) {
+    return {
+      kind: "warning",
+      title: problems.length === 1 ? "1 problem" : `${problems.length} problems`,
+      text,
+    };
+  }
+  if (members.some(({ lag = 0 }) => lag > LAG_MAX)) {
+    return { kind: "warning", title: "Replication is lagging", text };
+  }
+  return { kind: "good", title: isLeader ? "Cluster is healthy" : "This member is healthy", text };
 }
 
 /** Returns a member's lag in log entries, based on the leader's match index where available. */

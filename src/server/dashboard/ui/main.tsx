@@ -17,8 +17,9 @@ import { address, current, type ViewName, VIEWS } from "./navigation.ts";
 import { Overview } from "./views/overview.tsx";
 
 function Dashboard() {
-  const { view, key } = current();
-  const { clusterId } = cluster;
+  const { clusterId, service } = cluster;
+  const { view, key } = service ? { view: "overview", key: undefined } : current();
+  const views = (service ? ["overview"] : Object.keys(VIEWS)) as ViewName[];
   const { kind, title } = healthOf(cluster);
   useEffect(() => {
     document.title = `${kind === "good" ? "" : `${title} · `}${clusterId || "flaredb"}`;
@@ -34,7 +35,7 @@ function Dashboard() {
           <span class={`dot ${kind}`} title={title} />
         </a>
         <ul>
-          {(Object.keys(VIEWS) as ViewName[]).map((name) => (
+          {views.map((name) => (
             <li key={name}>
               <a href={address(name)} aria-current={name === view ? "page" : undefined}>
                 {VIEWS[name]}
@@ -106,7 +107,7 @@ function Login() {
 
 function onKeyDown(event: KeyboardEvent): void {
   const isTyping = (event.target as Element).closest("input, textarea, select") !== null;
-  if (event.key !== "/" || isTyping) return;
+  if (event.key !== "/" || isTyping || cluster.service) return;
   event.preventDefault();
   const field = document.getElementById("search");
   if (field !== null) field.focus();

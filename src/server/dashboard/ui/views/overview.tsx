@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Chart, type Line } from "./chart.tsx";
 import { cluster, type MemberView, type Sample } from "../cluster.ts";
@@ -13,12 +14,13 @@ import { quantile } from "../meter.ts";
 import { generateTraffic } from "../traffic.ts";
 import { useTask } from "../feed.ts";
 import { Field } from "./key_view.tsx";
+import { ServiceDetails } from "./service.tsx";
 
 const EVENTS_SHOWN = 8;
 
 /** Renders the dashboard's default view. */
 export function Overview() {
-  const { members, control, events, nodeId, addresses } = cluster;
+  const { members, control, service, homeId, nodeId, addresses } = cluster;
   const health = healthOf(cluster);
   return (
     <>
@@ -38,8 +40,24 @@ export function Overview() {
         </header>
         <ul class="members">
           {members.map((member) => <Member key={member.nodeId} member={member} />)}
+          {service?.members.map(({ nodeId, name, role, lag, url }) => (
+            <MemberRow key={nodeId} name={name} role={role} lag={lag}>
+              <div class="facts">
+                {nodeId === homeId ? "this member" : url && <a href={url}>Open dashboard</a>}
+              </div>
+            </MemberRow>
+          ))}
         </ul>
       </section>
+      {service ? <ServiceDetails service={service} /> : <ServerDetails />}
+    </>
+  );
+}
+
+function ServerDetails() {
+  const { events } = cluster;
+  return (
+    <>
       <div class="charts">
         <CallPanel kind="writes" title="Writes" about="puts, deletes and transactions" />
         <CallPanel kind="reads" title="Reads" about="range requests" />
@@ -67,8 +85,6 @@ export function Overview() {
 function Member({ member }: { member: MemberView }) {
   const { nodeId, report, isReachable, process } = member;
   const lag = lagOf(cluster, member);
-  // Entries that are still in flight do not count as lag.
-  const isLagging = lag > Math.max(5, cluster.growth);
   const isLeader = isReachable && cluster.leaderId === nodeId;
   const isLearner = !cluster.voters.includes(nodeId);
   const role = isReachable === undefined
@@ -83,23 +99,44 @@ function Member({ member }: { member: MemberView }) {
     ? "follower"
     : "candidate";
   return (
+    <MemberRow name={`Node ${nodeId}`} role={role} lag={lag}>
+      <MemberStats member={member} />
+      {process !== undefined && <Controls nodeId={nodeId} process={process} />}
+    </MemberRow>
+  );
+}
+
+function MemberRow(
+  { name, role, lag, children }: {
+    name: string;
+    role: string;
+    lag: number | undefined;
+    children: ComponentChildren;
+  },
+) {
+  // Entries that are still in flight do not count as lag.
+  const isLagging = lag !== undefined && lag > Math.max(5, cluster.growth);
+  return (
     <li class={`member ${role}`}>
       <div class="who">
-        <strong>Node {nodeId}</strong>
+        <strong>{name}</strong>
         <span class="role">{role}</span>
       </div>
       <div class="replication" title="A shorter bar means that the member is lagging">
-        <span>Raft log replication</span>
-        <Log lag={lag} />
+        <span>{lag === undefined ? "Lag is not known here" : "Raft log replication"}</span>
+        {lag !== undefined && <Log lag={lag} />}
       </div>
       <div class="position">
-        <span title="Latest log index">index {count(cluster.lastIndex - lag)}</span>
-        <span class={isLagging ? "lag late" : "lag"}>
-          {isLagging ? `${count(lag)} behind` : "up to date"}
-        </span>
+        {lag !== undefined && (
+          <>
+            <span title="Latest log index">index {count(cluster.lastIndex - lag)}</span>
+            <span class={isLagging ? "lag late" : "lag"}>
+              {isLagging ? `${count(lag)} behind` : "up to date"}
+            </span>
+          </>
+        )}
       </div>
-      <MemberStats member={member} />
-      {process !== undefined && <Controls nodeId={nodeId} process={process} />}
+      {children}
     </li>
   );
 }
@@ -108,7 +145,9 @@ function Member({ member }: { member: MemberView }) {
 function Log({ lag }: { lag: number }) {
   const { members, lastIndex } = cluster;
   const [first] = useState(lastIndex);
-  const lagMax = Math.max(100, ...members.map((member) => lagOf(cluster, member)));
+  const lags = cluster.service?.members.map(({ lag = 0 }) => lag) ??
+    members.map((member) => lagOf(cluster, member));
+  const lagMax = Math.max(100, ...lags);
   return (
     <div class="log" aria-hidden="true">
       <div
