@@ -7,6 +7,10 @@ import type { Browser, Locator, Page } from "playwright-core";
 import { readSource } from "../../../../scripts/project_files.ts";
 import { reservePorts } from "../../../harness/reserved_ports.ts";
 import { pageModule } from "../../../../scripts/generate/dashboard.ts";
+import { SILENT_LOGGER } from "../../../../src/raft/mod.ts";
+import { openDatabase } from "../../../../src/api/sqlite.ts";
+import { adminPort } from "../../../../src/server/api/admin.ts";
+import { withLoopbackCluster } from "../../../harness/loopback_cluster.ts";
 import { IN_CHROMIUM, openBrowser } from "../../../harness/chromium.ts";
 import { withClient } from "../../../harness/process_cluster.ts";
 import { type DevCluster, Sandbox, withSandbox } from "../../../process/support.ts";
@@ -312,5 +316,29 @@ fullTest(
       await page.getByText("up to date").waitFor();
       assert.deepEqual(await page.getByRole("button").allInnerTexts(), []);
       await context.close();
+    }),
+);
+
+fullTest(
+  "the admin port of a database shows its cluster's name, its members and the age of its backup",
+  IN_CHROMIUM,
+  () =>
+    withLoopbackCluster({}, async (cluster) => {
+      const db = await openDatabase({
+        ...cluster.placement(1),
+        admin: adminPort({ address: cluster.admin(1) }),
+        backup: cluster.path("backups"),
+        logger: SILENT_LOGGER,
+      });
+      await cluster.adopt(Promise.resolve(db.node));
+      await db.migrate(["CREATE TABLE notes (text)"]);
+      const page = await browser!.newPage();
+      page.setDefaultTimeout(TIMEOUT_MS / 2);
+      await page.goto(`http://${cluster.admin(1)}/`);
+      await page.getByRole("heading", { name: "Cluster is healthy" }).waitFor();
+      await page.getByRole("region", { name: "Members" }).getByText("up to date").waitFor();
+      await page.getByRole("region", { name: "Backup and log" }).getByText(/^\d+ s$/).waitFor();
+      await until("the title", async () => /\bshop\b/.test(await page.title()));
+      await page.close();
     }),
 );
