@@ -8,6 +8,7 @@
  */
 
 import { createServer } from "node:http";
+import { join } from "node:path";
 import process from "node:process";
 import { json, open } from "../../../../mod.ts";
 import { saveBackup } from "../../../../src/api/backup.ts";
@@ -22,6 +23,7 @@ const options = {
   members: Object.fromEntries(peerPorts.map((port, at) => [at + 1, `127.0.0.1:${port}`])),
   // A member that misses more than a few entries needs a snapshot.
   compaction: { entriesMax: 20, keepEntries: 5, laggingEntriesMax: 5 },
+  backup: join(data, "..", "continuous"),
   logger: { ...console, debug() {} },
 };
 
@@ -49,7 +51,9 @@ async function inSqlite() {
     node: db.node,
     async add(item: string) {
       await migrate();
-      await db.run("INSERT INTO items VALUES (NULL, ?)", item);
+      await db.transaction(async (tx) =>
+        void await tx.run("INSERT INTO items VALUES (NULL, ?)", item)
+      );
     },
     async list() {
       await migrate();

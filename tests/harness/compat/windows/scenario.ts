@@ -16,7 +16,12 @@ import { join } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import type { NodeStatus } from "../../../../mod.ts";
-import { restoreBackup } from "../../../../src/api/backup.ts";
+import {
+  exportDatabase,
+  importDatabase,
+  listBackup,
+  restoreBackup,
+} from "../../../../src/api/backup.ts";
 import { withDirectory } from "../../temporary_directory.ts";
 import { until } from "../../wait.ts";
 
@@ -153,17 +158,41 @@ async function scenario(kind: string, directory: string, started: Member[]): Pro
   await write(5);
   await check("all members are killed and restart");
 
+  /** Stops all members, and starts each on a new data directory that `create` fills. */
+  const recreate = async (
+    create: (target: { data: string; id: number; voters: number[] }) => Promise<unknown>,
+  ) => {
+    await onAll((member) => member.stop());
+    for (const id of IDS) {
+      rmSync(data(id), { recursive: true });
+      await create({ data: data(id), id, voters: IDS });
+    }
+    for (const id of IDS) members.set(id, start(id));
+    await write(5);
+  };
+
+  const continuous = join(directory, "continuous");
+  const written = Math.max(...(await statuses()).map(({ lastIndex }) => lastIndex));
+  await until(
+    () => `the continuous backup\n${[...members.values()].map(({ log }) => log).join("\n")}`,
+    async () =>
+      (await listBackup({ from: continuous })).ranges.some(({ toIndex }) => toIndex >= written),
+  );
+  await recreate((target) => restoreBackup({ from: continuous, ...target }));
+  await check("all members stop and are restored from a continuous backup");
+
   const file = join(directory, "backup");
   // The second backup replaces the first.
   for (const id of [1, 2]) await members.get(id)!.call("backup", file);
-  await onAll((member) => member.stop());
-  for (const id of IDS) {
-    rmSync(data(id), { recursive: true });
-    await restoreBackup({ from: file, data: data(id), id, voters: IDS });
-    members.set(id, start(id));
-  }
-  await write(5);
+  await recreate((target) => restoreBackup({ from: file, ...target }));
   await check("all members stop and are restored from a backup");
+  if (kind !== "sqlite") return;
+
+  const exported = join(directory, "exported.db");
+  await members.get(1)!.call("backup", file);
+  await exportDatabase({ from: file, file: exported });
+  await recreate((target) => importDatabase({ from: exported, cluster: "windows", ...target }));
+  await check("the database is exported and imported");
 }
 
 console.log(`Node ${process.version} on ${process.platform}`);
