@@ -1,5 +1,5 @@
 /**
- * What the dashboard shows of an embedded service. It is one member's local state, so it needs no
+ * The dashboard's report of an embedded service. It is one member's local state, so it needs no
  * quorum. Other members are not queried, because `Node.serveRequests` belongs to the application.
  *
  * @module
