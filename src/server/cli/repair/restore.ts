@@ -36,7 +36,10 @@ function addOptions(command: Command) {
     .option("--data-dir <dir>", "new data directory (default: NAME.etcd)", nonEmpty)
     .option("--name <name>", `member name (default: ${DEFAULT_NAME})`, nonEmpty)
     .option("--initial-cluster <list>", "members as NAME=PEER-URL,… (default: this member)")
-    .option("--initial-cluster-token <token>", `distinguishes clusters (default: ${DEFAULT_TOKEN})`)
+    .option(
+      "--initial-cluster-token <token>",
+      `distinguishes clusters (default: ${DEFAULT_TOKEN}; an embedded service keeps its name)`,
+    )
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member")
     .option(
       "--removed-names <names>",
