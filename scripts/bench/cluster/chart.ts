@@ -1,5 +1,5 @@
 /**
- * Renders the README's throughput chart as SVG, in colors legible on light and dark backgrounds.
+ * Renders the server's throughput chart as SVG, in colors legible on light and dark backgrounds.
  *
  * @module
  */
