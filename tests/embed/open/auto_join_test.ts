@@ -89,7 +89,7 @@ class Replicas {
     const node = this.nodes.get(host)!;
     const seen = () => node.members().map(({ name, voter }) => voter ? name : "?").sort().join("");
     await until(
-      () => `${host} to see ${names}, not ${seen()}`,
+      () => `${host} to see ${names} and the sum 7, not ${seen()} and ${this.sums.get(host)}`,
       () => seen() === names && this.sums.get(host) === 7,
     );
   }
@@ -222,6 +222,8 @@ fullTest(
   () =>
     withReplicas("abc", async (replicas) => {
       await replicas.bootstrap();
+      // a and b can commit without c, and recovery keeps only what c has stored.
+      await replicas.expect("c", "abc");
       await replicas.wipe("a", "b");
       const waiting = ["a", "b"].map((name) => replicas.start(name));
       for (const name of "ab") await replicas.logged(new RegExp(`^${name}: .*flaredb recover`));
