@@ -6,6 +6,7 @@
 
 import { closeSync, fsyncSync, mkdirSync, openSync, readSync, statSync, writeSync } from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
 import process from "node:process";
 import { trackIo } from "./pending_io.ts";
 
@@ -57,6 +58,29 @@ export async function readExactly<Bytes extends Uint8Array>(
  */
 export function syncDirectory(directory: string): void {
   if (process.platform !== "win32") withFile(directory, "r", fsyncSync);
+}
+
+interface DenoGlobal {
+  readonly Deno?: { permissions: { querySync(permission: object): { state: string } } };
+}
+
+/**
+ * Syncs every directory above `path`, any of which may be new, so that the path survives a power
+ * failure. Skips those that this process may not read, or whose file system cannot sync them.
+ *
+ * @throws The system error if the disk fails or is full.
+ */
+export function syncAncestors(path: string): void {
+  const parent = dirname(resolve(path));
+  // Without this permission, Deno would prompt.
+  const permission = (globalThis as DenoGlobal).Deno?.permissions
+    .querySync({ name: "read", path: parent });
+  try {
+    if (permission === undefined || permission.state === "granted") syncDirectory(parent);
+  } catch (error) {
+    if (["EIO", "ENOSPC"].includes((error as { code?: string }).code ?? "")) throw error;
+  }
+  if (dirname(parent) !== parent) syncAncestors(parent);
 }
 
 /** Syncs a file on which this process holds no SQLite lock. */

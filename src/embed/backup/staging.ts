@@ -6,7 +6,7 @@
 
 import { existsSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { makePrivateDirectory, syncDirectory } from "../../base/files.ts";
+import { makePrivateDirectory, syncAncestors, syncDirectory } from "../../base/files.ts";
 import { BackupError } from "../../storage/backup_error.ts";
 import { ETCD_PATHS, LOG_FILE, NODE_PATHS, STAGING } from "../../storage/directory/mod.ts";
 import { LOCK_FILE, lockDirectory } from "../../storage/sqlite/mod.ts";
@@ -40,7 +40,7 @@ export async function createDataDirectory<Result>(
       for (const name of names) renameSync(join(staging, name), join(directory, name));
       syncDirectory(directory);
     }
-    syncDirectory(dirname(directory));
+    syncAncestors(directory);
     return result;
   } finally {
     try {

@@ -6,7 +6,7 @@
  */
 
 import { accessSync, constants, existsSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import type { NodeIdentity } from "../contract.ts";
 import { StorageError } from "../errors.ts";
 import { LIBRARY_VERSION, RECORD_VERSION, TOO_NEW_ADVICE } from "../../base/library_version.ts";
@@ -14,6 +14,7 @@ import {
   makePrivateDirectory,
   readInto,
   rewriteFile,
+  syncAncestors,
   syncDirectory,
   withFile,
 } from "../../base/files.ts";
@@ -36,14 +37,11 @@ const BUSY_TIMEOUT_MS = 1000;
  */
 export function prepareDirectory(directory: string): void {
   withStorageErrors(`use the directory ${directory}`, () => {
-    if (!existsSync(directory)) {
-      makePrivateDirectory(directory);
-      syncParent(directory);
-    }
+    if (!existsSync(directory)) makePrivateDirectory(directory);
     if (statSync(directory).isDirectory()) return;
     throw new StorageError(
       "STORAGE_IO",
-      `cannot open the storage in ${directory}: not a directory`,
+      `cannot open the storage in ${directory}: it is a file, not a directory`,
     );
   });
 }
@@ -88,7 +86,10 @@ export function openDatabaseFile(directory: string, identity: NodeIdentity): Con
       checkRecordVersion(readBootstrapRecord(database, path) ?? "", path);
       return readIdentity(database, path);
     });
-    if (owner !== undefined) checkOwner(path, owner, identity);
+    // The caller may have created the directory without a sync. The sync must precede the first
+    // transaction, after which a restart no longer sees the log as new.
+    if (owner === undefined) syncAncestors(directory);
+    else checkOwner(path, owner, identity);
     // WAL frames may exist only in the OS page cache. Rewrite them, or a power failure could lose
     // acknowledged transactions appended after them.
     if (frames > 0) rewriteFile(`${path}-wal`);
@@ -261,14 +262,4 @@ function prepareTables(database: Connection, identity: NodeIdentity): void {
     database.run("DELETE FROM node_identity WHERE false");
   }
   database.run("COMMIT");
-}
-
-/** Syncs the parent of a new directory, if permitted, to make the directory entry durable. */
-function syncParent(directory: string): void {
-  try {
-    syncDirectory(dirname(directory));
-  } catch {
-    // The parent directory may be inaccessible. If a power failure then loses the data directory,
-    // the node detects the loss at startup.
-  }
 }

@@ -1,8 +1,8 @@
-/** Tests which threads sync the log, by tracing `sync_process.ts` with `strace`. */
+/** Tests what the log syncs and on which threads, by tracing `sync_process.ts` with `strace`. */
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync, realpathSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { commandOf, runProcess, straceMissing } from "../../harness/sweeps/sweep.ts";
 import { fullTest } from "../../harness/tiers.ts";
 import { withDirectory } from "../../harness/temporary_directory.ts";
@@ -17,20 +17,28 @@ interface Syncs {
   readonly wal: number;
 }
 
-function countSyncs(mode: "alone" | "external-checkpoint" | "bun-on-macos"): Promise<Syncs> {
+type Mode = "alone" | "external-checkpoint" | "bun-on-macos";
+
+/** Runs the process. Returns its trace, and the line numbers of its two markers. */
+async function traceProcess(mode: Mode, directory: string) {
+  const trace = join(directory, "trace");
+  const { code, errors } = await runProcess([
+    "strace",
+    ...["-f", "--seccomp-bpf", "-y", "-o", trace, "-e", "trace=fsync,fdatasync,openat"],
+    ...commandOf("../../storage/sqlite/sync_process.ts", [mode, directory]),
+  ]);
+  assert.equal(code, 0, errors);
+  const lines = readFileSync(trace, "latin1").split("\n");
+  const [begin, end] = ["begin", "end"].map((marker) =>
+    lines.findIndex((line) => line.includes(join(directory, marker)))
+  );
+  assert.ok(begin >= 0 && end > begin);
+  return { lines, begin, end };
+}
+
+function countSyncs(mode: Mode): Promise<Syncs> {
   return withDirectory(async (directory) => {
-    const trace = join(directory, "trace");
-    const { code, errors } = await runProcess([
-      "strace",
-      ...["-f", "--seccomp-bpf", "-y", "-o", trace, "-e", "trace=fsync,fdatasync,openat"],
-      ...commandOf("../../storage/sqlite/sync_process.ts", [mode, directory]),
-    ]);
-    assert.equal(code, 0, errors);
-    const lines = readFileSync(trace, "latin1").split("\n");
-    const [begin, end] = ["begin", "end"].map((marker) =>
-      lines.findIndex((line) => line.includes(join(directory, marker)))
-    );
-    assert.ok(begin >= 0 && end > begin);
+    const { lines, begin, end } = await traceProcess(mode, directory);
     const eventLoopId = parseInt(lines[begin]);
     const syncs = lines.slice(begin, end).filter((line) => /^\d+ +f(data)?sync\(/.test(line));
     const others = syncs.filter((line) => parseInt(line) !== eventLoopId);
@@ -67,3 +75,17 @@ fullTest("on Bun for macOS, SQLite syncs every transaction itself", OPTIONS, asy
   // Each checkpoint adds two syncs, of the WAL header and of the reset transaction.
   assert.ok(database >= 5 && eventLoop >= 40 + database, `${eventLoop} and ${database} syncs`);
 });
+
+fullTest(
+  "a new log syncs the path to a directory that its caller created",
+  OPTIONS,
+  () =>
+    withDirectory(async (temporary) => {
+      const root = realpathSync(temporary);
+      const data = join(root, "service", "data");
+      mkdirSync(data, { recursive: true });
+      const { lines, begin } = await traceProcess("alone", data);
+      const synced = lines.slice(0, begin).map((line) => /fsync\(\d+<(.*?)>/.exec(line)?.[1]);
+      assert.deepEqual([data, dirname(data), root].filter((path) => !synced.includes(path)), []);
+    }),
+);
