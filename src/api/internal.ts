@@ -75,7 +75,12 @@ export {
   type OptionTable,
   SILENT_LOGGER,
 } from "../raft/mod.ts";
-export { checkWal, type DumpRecord, withReadOnlyPath } from "../storage/sqlite/mod.ts";
+export {
+  checkWal,
+  type DumpRecord,
+  prepareDirectory,
+  withReadOnlyPath,
+} from "../storage/sqlite/mod.ts";
 export {
   checkAddress,
   checkReachable,

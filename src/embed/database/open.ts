@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
 import { failureOf } from "../../base/sqlite.ts";
 import { ConfigError, type OptionTable } from "../../raft/mod.ts";
+import { prepareDirectory } from "../../storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
 import {
   open,
@@ -69,6 +70,7 @@ const MEMBER_OPTIONS = [
  *
  * @throws ConfigError if an option is invalid, if `data` belongs to a cluster and `members` is not
  * set, or the reverse. See `open` for other errors, and for warnings.
+ * @throws StorageError if `data` is a file, or cannot be created.
  * @throws BackupError `LOG_UNUSABLE` if `data` was restored with writes of another SQLite build.
  *
  * @example
@@ -93,6 +95,7 @@ export async function openDatabase(options: OpenDatabaseOptions): Promise<Databa
   const { doubleQuotedStrings, compatibleBuilds, ...given } = options;
   const nodeOptions = given.members === undefined ? standalone(given) : member(given);
   const wait = new PredecessorWait(options);
+  prepareDirectory(options.data);
   const openMachine = () =>
     new SqliteMachine({
       path: join(options.data, DATABASE_FILE),

@@ -4,13 +4,12 @@
  * @module
  */
 
-import { makePrivateDirectory } from "../../base/files.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import { namedMembers, Node, type NodeOptions } from "../../node/mod.ts";
 import type { Logger } from "../../raft/mod.ts";
 import { requireRestored } from "../../storage/directory/mod.ts";
 import type { NodeIdentity, NodeStorage } from "../../storage/mod.ts";
-import { SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
+import { prepareDirectory, SqliteNodeStorage } from "../../storage/sqlite/mod.ts";
 import type { Transport } from "../../transport/contract.ts";
 import type { NamedMember } from "../../transport/tls/mod.ts";
 import {
@@ -72,7 +71,7 @@ export class NodeAssembly {
   async openStorage(): Promise<NodeStorage> {
     const { id, cluster, data, storage, backup } = this.#options;
     if (backup !== undefined) this.#shipping = await shippingSettings(backup, data);
-    if (storage !== undefined && data !== undefined) makePrivateDirectory(data);
+    if (storage !== undefined && data !== undefined) prepareDirectory(data);
     return this.#storage = storage === undefined
       ? await SqliteNodeStorage.open({ id, cluster, data: data! })
       : await storage.open({ id, cluster });

@@ -14,8 +14,8 @@
 import {
   endpointsOf,
   isWildcard,
-  makePrivateDirectory,
   type NamedReplica,
+  prepareDirectory,
   SILENT_LOGGER,
   StoredIdentity,
 } from "../../api/internal.ts";
@@ -163,7 +163,7 @@ async function place(
       const members = [{ nodeId: id, name: replica.name, address: replica.address }];
       const placeholder = { clusterId: cluster || "unknown", nodeId: id, members };
       const resolved = resolveOptions({ ...options, ...placeholder, logger: SILENT_LOGGER });
-      makePrivateDirectory(options.data);
+      prepareDirectory(options.data);
       const { peerTls: tls } = certificates = await openCertificates(resolved, () => members);
       const { clusterId, peerListen: listen } = resolved;
       return new GrpcTransport({

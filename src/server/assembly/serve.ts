@@ -6,7 +6,7 @@
  */
 
 import { join } from "node:path";
-import { errorMessage, makePrivateDirectory, NodeAssembly } from "../../api/internal.ts";
+import { errorMessage, NodeAssembly, prepareDirectory } from "../../api/internal.ts";
 import { type ClusterMember, EtcdServer, RequestLatency, Tracing } from "../etcd/mod.ts";
 import { membershipOf, membersOf } from "../etcd/member/node_membership.ts";
 import { KV_FILE, type KvOutcome, KvStore, STORE_VERSION } from "../kv/mod.ts";
@@ -71,7 +71,7 @@ export async function serve(serverOptions: ServerOptions): Promise<RunningServer
   const { self, tls, logger } = options;
   refuseEtcdDirectory(options.data);
   const assembly = assemblyOf(options);
-  makePrivateDirectory(options.data);
+  prepareDirectory(options.data);
   const { members, isBarred } = assembly.names;
   const certificates = await openCertificates(options, members, isBarred);
   let node: Node | undefined;

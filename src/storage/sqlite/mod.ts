@@ -11,7 +11,7 @@ export { type DumpOptions, type DumpRecord, dumpStorage } from "./tools/dump.ts"
 export { SqliteNodeStorage, type SqliteStorageOptions } from "./node_storage.ts";
 export { VALUE_BYTES_MAX } from "./region_storage.ts";
 export { INDEX_MAX, SLOT_MAX } from "./schema.ts";
-export { checkWal } from "./files.ts";
+export { checkWal, prepareDirectory } from "./files.ts";
 export { LOCK_FILE, lockDirectory, withDirectoryLock } from "./lock.ts";
 export {
   discardUnusedStorage,

@@ -1,7 +1,7 @@
 /** Tests `openDatabase`, and the ways between a standalone database and a cluster. */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { test } from "node:test";
 import { restoreBackup, saveBackup } from "../../../src/api/backup.ts";
@@ -48,6 +48,22 @@ test("openDatabase() rejects invalid options before it creates a file", () =>
       await assert.rejects(openDatabase({ data, ...options }), { name: "ConfigError", message });
     }
     assert.equal(existsSync(data), false);
+  }));
+
+test("openDatabase() rejects a file as its directory, and does not change it", () =>
+  withLoopbackCluster({}, async (cluster) => {
+    const { data, members } = cluster.placement(1);
+    writeFileSync(data, "content");
+    for (const options of [{}, { members, id: 1, cluster: "shop" }]) {
+      await assert.rejects(openDatabase({ data, ...options }), {
+        code: "STORAGE_IO",
+        message: /it is a file, not a directory/,
+      });
+      await assert.rejects(openDatabase({ data: `${data}/inner`, ...options }), {
+        name: "StorageError",
+      });
+    }
+    assert.equal(readFileSync(data, "utf8"), "content");
   }));
 
 integrationTest(
