@@ -4,7 +4,16 @@
  * @module
  */
 
-import { closeSync, fsyncSync, mkdirSync, openSync, readSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  realpathSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import process from "node:process";
@@ -68,19 +77,27 @@ interface DenoGlobal {
  * Syncs every directory above `path`, any of which may be new, so that the path survives a power
  * failure. Skips those that this process may not read, or whose file system cannot sync them.
  *
- * @throws The system error if the disk fails or is full.
+ * @throws The system error if `path` is missing, or if the disk fails or is full.
  */
 export function syncAncestors(path: string): void {
-  const parent = dirname(resolve(path));
-  // Without this permission, Deno would prompt.
-  const permission = (globalThis as DenoGlobal).Deno?.permissions
-    .querySync({ name: "read", path: parent });
-  try {
-    if (permission === undefined || permission.state === "granted") syncDirectory(parent);
-  } catch (error) {
-    if (["EIO", "ENOSPC"].includes((error as { code?: string }).code ?? "")) throw error;
+  // A symbolic link and its target must both survive.
+  const absolute = resolve(path);
+  for (const directory of new Set([absolute, realpathSync(absolute)].flatMap(ancestorsOf))) {
+    // Without this permission, Deno would prompt.
+    const permission = (globalThis as DenoGlobal).Deno?.permissions
+      .querySync({ name: "read", path: directory });
+    try {
+      if (permission === undefined || permission.state === "granted") syncDirectory(directory);
+    } catch (error) {
+      if (["EIO", "ENOSPC"].includes((error as { code?: string }).code ?? "")) throw error;
+    }
   }
-  if (dirname(parent) !== parent) syncAncestors(parent);
+}
+
+/** Returns the directories above an absolute path, innermost first. */
+function ancestorsOf(path: string): string[] {
+  const parent = dirname(path);
+  return parent === path ? [] : [parent, ...ancestorsOf(parent)];
 }
 
 /** Syncs a file on which this process holds no SQLite lock. */

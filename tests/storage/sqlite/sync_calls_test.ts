@@ -1,7 +1,7 @@
 /** Tests what the log syncs and on which threads, by tracing `sync_process.ts` with `strace`. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, realpathSync } from "node:fs";
+import { mkdirSync, readFileSync, realpathSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { commandOf, runProcess, straceMissing } from "../../harness/sweeps/sweep.ts";
 import { fullTest } from "../../harness/tiers.ts";
@@ -83,9 +83,12 @@ fullTest(
     withDirectory(async (temporary) => {
       const root = realpathSync(temporary);
       const data = join(root, "service", "data");
-      mkdirSync(data, { recursive: true });
+      const target = join(root, "volume", "data");
+      for (const path of [dirname(data), target]) mkdirSync(path, { recursive: true });
+      symlinkSync(target, data);
       const { lines, begin } = await traceProcess("alone", data);
       const synced = lines.slice(0, begin).map((line) => /fsync\(\d+<(.*?)>/.exec(line)?.[1]);
-      assert.deepEqual([data, dirname(data), root].filter((path) => !synced.includes(path)), []);
+      const expected = [target, dirname(target), dirname(data), root];
+      assert.deepEqual(expected.filter((path) => !synced.includes(path)), []);
     }),
 );
