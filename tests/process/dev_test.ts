@@ -1,6 +1,6 @@
 /** Process lifecycle, output and port selection of `flaredb dev`. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import type { MemberReport } from "../../src/server/dashboard/member_reports.ts";
@@ -109,6 +109,20 @@ fullTest(
       const dev = await sandbox.dev(["--data-dir", join(sandbox.directory, "data")], 0);
       dev.process.kill("SIGKILL");
       await until("all nodes to exit", () => dev.nodes.every(({ pid }) => !isAlive(pid)));
+    }),
+);
+
+fullTest(
+  "dev fails instead of waiting if a node of a new cluster cannot start",
+  () =>
+    withSandbox(async (sandbox) => {
+      const data = join(sandbox.directory, "data");
+      // The node cannot open its store.
+      mkdirSync(join(data, "node-3", "kv.db"), { recursive: true });
+      await assert.rejects(
+        sandbox.dev(["--data-dir", data]),
+        /exited early[^]*node 3 \| exited[^]*a new cluster needs all of its nodes/,
+      );
     }),
 );
 

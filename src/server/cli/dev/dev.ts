@@ -93,10 +93,20 @@ async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
     : resolve(persistentData);
   const nodes: DevNode[] = [];
   const control = await startControl(nodes);
-  const allEnded = new AbortController();
-  const onEnd = () => nodes.every(({ state }) => state === "ended") && allEnded.abort();
+  const failure = new AbortController();
   try {
-    const peers = (await peerPorts(data, ports)).map((port) => `${HOST}:${port}`);
+    const stored = await storedPeerPorts(data);
+    // A new cluster numbers its members in the order of their addresses as text.
+    const peerPorts = stored ?? ports.filter((_, index) => index % 2 === 1).sort();
+    const peers = peerPorts.map((port) => `${HOST}:${port}`);
+    let isBootstrapped = stored !== undefined;
+    const onEnd = (): void => {
+      const ended = nodes.filter(({ state }) => state === "ended").length;
+      if (ended === NODE_COUNT) failure.abort("All nodes exited unexpectedly.");
+      else if (ended > 0 && !isBootstrapped) {
+        failure.abort("A node exited, and a new cluster needs all of its nodes to start.");
+      }
+    };
     const directories = peers.map((_, at) => join(data, `node-${at + 1}`));
     directories.forEach(makeDataDirectory);
     print(`flaredb ${VERSION} on ${runtimeName()}: starting ${NODE_COUNT} nodes\n`);
@@ -109,15 +119,17 @@ async function runDev(flags: DevFlags, terminal: Terminal): Promise<number> {
         new DevNode({ ...shared, id: at + 1, data, client: `${HOST}:${ports[2 * at]}`, log }),
       );
     }
-    const finished = AbortSignal.any([terminal.signal, allEnded.signal]);
+    const finished = AbortSignal.any([terminal.signal, failure.signal]);
     const leader = await findLeader(nodes, finished);
     if (leader !== undefined) {
+      isBootstrapped = true;
       if (json) terminal.out(JSON.stringify({ nodes: nodes.map(describe), leader }) + "\n");
       else terminal.out(summary(nodes, leader, data, flags));
     }
-    await whenAborted(terminal.signal, allEnded.signal);
+    await whenAborted(terminal.signal, failure.signal);
     if (!terminal.signal.aborted) {
-      print("All nodes exited unexpectedly.\n");
+      await Promise.all(nodes.map((node) => node.stop()));
+      print(`${failure.signal.reason}\n`);
       return EXIT_CODE.failed;
     }
     print("Stopping the cluster.\n");
@@ -151,11 +163,8 @@ async function choosePorts(
   return choosePorts({ port: 0 }, print);
 }
 
-/**
- * Returns the peer ports by node ID. A cluster keeps those that it was bootstrapped with. A new one
- * numbers its members in the order of their addresses as text.
- */
-async function peerPorts(data: string, ports: readonly number[]): Promise<number[]> {
+/** Returns the peer ports that an existing cluster was bootstrapped with, by node ID. */
+async function storedPeerPorts(data: string): Promise<number[] | undefined> {
   for (let id = 1; id <= NODE_COUNT; id++) {
     const { contents } = await StoredIdentity.read({ data: join(data, `node-${id}`) });
     const records = contents?.regions[0]?.state.members.records;
@@ -163,7 +172,6 @@ async function peerPorts(data: string, ports: readonly number[]): Promise<number
       .flatMap(({ address }) => endpointsOf(address ?? [])[0]?.port ?? []);
     if (stored?.length === NODE_COUNT) return stored;
   }
-  return ports.filter((_, index) => index % 2 === 1).sort();
 }
 
 /** Polls the nodes until one is the leader. Resolves with its ID, or undefined if `signal` aborts. */
