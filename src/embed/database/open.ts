@@ -8,13 +8,13 @@ import { join } from "node:path";
 import { checkOptionNames } from "../../base/option_names.ts";
 import { failureOf } from "../../base/sqlite.ts";
 import { ConfigError, type OptionTable } from "../../raft/mod.ts";
-import { prepareDirectory } from "../../storage/sqlite/mod.ts";
 import { MemoryNetwork } from "../../transport/mod.ts";
 import {
   open,
   OPEN_OPTIONS,
   type OpenNodeOptions,
   PredecessorWait,
+  prepareDirectory,
   StoredIdentity,
 } from "../open/mod.ts";
 import {

@@ -20,3 +20,4 @@ export { NodeAssembly } from "./assembly.ts";
 export { StoredIdentity } from "./stored_identity.ts";
 export type { StorageProvider, TransportSettings } from "./providers.ts";
 export { PredecessorWait } from "./predecessor.ts";
+export { prepareDirectory } from "../../storage/sqlite/mod.ts";
