@@ -157,12 +157,13 @@ async function embed(consumer: string, runtime: Runtime): Promise<void> {
 
 /** Starts `npx flaredb dev`, runs `put` and `get` against it, and stops it with SIGINT. */
 async function dev(consumer: string, node: string): Promise<void> {
+  const [port] = await reservePorts(6);
   const child = start("npx", [
     "flaredb",
     "dev",
     "--json",
     "--port",
-    "0",
+    String(port),
     "--heartbeat-interval",
     "50",
   ], {
