@@ -46,7 +46,10 @@ fullTest(
         9,
       );
       assert.deepEqual(await send(old[2], "DELETE FROM items"), []);
+      // Each log is replayed below. A member stores its commit index with the next entry.
+      for (const member of old) await send(member, "read");
       await send(old[2], INSERT);
+      for (const member of old) await send(member, "read");
       await Promise.all(old.map((member) => member.stop("SIGKILL")));
 
       const { stdout } = await sandbox.run(["storage", "dump", path("old-c")]);

@@ -676,6 +676,8 @@ for (const fix of ["rebuild", "remove"]) {
         if (fix === "remove") return;
         await until("it is ready", async () => (await probes(victim)).every((it) => it === 200));
         await read(OPTIONS.timeoutMs);
+        // `doctor` asks every member, and the rebuild can commit without this one.
+        await call(second.endpoints, (client) => client.get("k"));
         assert.doesNotMatch(await run("doctor", first.endpoints[0]), /diverged|alarm|compared/);
       }),
   );
